@@ -9,16 +9,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.time.DateTimeException;
 import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,10 +29,6 @@ public final class BackupStore {
 
     private static final Logger LOG = LoggerFactory.getLogger(BackupStore.class);
     private static final String INCOMPLETE_FILE = "incomplete.backup";
-    private static final String FILE_PREFIX = "pool-";
-    private static final String FILE_SUFFIX = ".backup";
-    private static final DateTimeFormatter TIMESTAMP_FORMAT =
-            DateTimeFormatter.ofPattern("yyyyMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
 
     private final Path directory;
     private final LongSupplier usableBytes;
@@ -53,8 +45,7 @@ public final class BackupStore {
 
     /** Returns the creation time of the newest backup; empty if there is none. */
     public Optional<Instant> newest() throws IOException {
-        List<Path> backups = list();
-        return backups.isEmpty() ? Optional.empty() : createdAt(backups.getLast());
+        return BackupFiles.newest(directory);
     }
 
     /**
@@ -88,13 +79,10 @@ public final class BackupStore {
             return new Saved(latest, missing);
         }
         Path file =
-                directory.resolve(
-                        FILE_PREFIX
-                                + TIMESTAMP_FORMAT.format(
-                                        Instant.ofEpochMilli(backup.madeAtMillis()))
-                                + FILE_SUFFIX);
+                directory.resolve(BackupFiles.name(Instant.ofEpochMilli(backup.madeAtMillis())));
         Files.move(latest, file, StandardCopyOption.ATOMIC_MOVE);
-        List<Path> backups = list().stream().filter(other -> !other.equals(file)).toList();
+        List<Path> backups =
+                BackupFiles.list(directory).stream().filter(other -> !other.equals(file)).toList();
         for (Path old : backups.subList(0, Math.max(0, backups.size() - MAX_BACKUPS + 1))) {
             Files.deleteIfExists(old);
         }
@@ -106,7 +94,7 @@ public final class BackupStore {
      * thus stop the coordinator.
      */
     private void freeSpace(long bytes, boolean mayDelete) throws IOException {
-        List<Path> backups = new ArrayList<>(list());
+        List<Path> backups = new ArrayList<>(BackupFiles.list(directory));
         while (usableBytes.getAsLong() < bytes + SegmentStore.RESERVED_BYTES) {
             if (!mayDelete || backups.size() < 2) {
                 throw new IOException(
@@ -115,29 +103,6 @@ public final class BackupStore {
             }
             LOG.warn("deleting {} to make space for the next backup", backups.getFirst());
             Files.delete(backups.removeFirst());
-        }
-    }
-
-    /** Lists the backups, oldest first. */
-    private List<Path> list() throws IOException {
-        if (!Files.isDirectory(directory)) {
-            return List.of();
-        }
-        try (Stream<Path> files = Files.list(directory)) {
-            return files.filter(file -> createdAt(file).isPresent()).sorted().toList();
-        }
-    }
-
-    private static Optional<Instant> createdAt(Path file) {
-        String name = file.getFileName().toString();
-        if (!name.startsWith(FILE_PREFIX) || !name.endsWith(FILE_SUFFIX)) {
-            return Optional.empty();
-        }
-        String time = name.substring(FILE_PREFIX.length(), name.length() - FILE_SUFFIX.length());
-        try {
-            return Optional.of(Instant.from(TIMESTAMP_FORMAT.parse(time)));
-        } catch (DateTimeException e) {
-            return Optional.empty();
         }
     }
 }

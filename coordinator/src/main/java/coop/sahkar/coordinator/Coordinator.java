@@ -506,8 +506,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     @Override
     public String createJoinToken(Actor issuer, int minutes) {
         if (transport().tls().isEmpty()) {
-            throw new IllegalArgumentException(
-                    "This pool has no certificates: a machine joins it without a token.");
+            throw new IllegalArgumentException(NO_JOIN_TOKENS);
         }
         return members.createJoinToken(issuer, Role.WORKER, "", minutes);
     }

@@ -9,6 +9,14 @@ public final class Limits {
     /** Blocks of one model. The deepest published models have fewer than 200. */
     public static final int MAX_BLOCKS = 1024;
 
+    /** Characters of the reason for a proposal or for an operator's action. */
+    public static final int MAX_REASON_CHARS = 500;
+
+    /** Days for which an invitation is valid, unless its creator chooses others. */
+    public static final int DEFAULT_INVITATION_DAYS = 7;
+
+    public static final int MAX_INVITATION_DAYS = 90;
+
     /** Stages of one route. */
     public static final int MAX_STAGES = 128;
 

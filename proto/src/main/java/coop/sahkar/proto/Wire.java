@@ -15,6 +15,9 @@ import java.util.Optional;
  */
 @Internal
 public final class Wire {
+    /** The gRPC metadata that carries a reason, percent-encoded. */
+    public static final String REASON_HEADER = "sahkar-reason";
+
     /**
      * The field of the refusal that a worker receives when another process attaches with its id.
      */

@@ -11,6 +11,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Role;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.Transport;
@@ -27,8 +28,6 @@ import org.slf4j.LoggerFactory;
 
 /** Creates, lists and revokes invitation links. Throws and blocks like {@link AccountService}. */
 public final class InvitationService extends AdminServiceBase {
-    public static final int DEFAULT_DAYS = 7;
-    public static final int MAX_DAYS = 90;
 
     /** Each invitation stays in the public record for good. Operators have no limit. */
     public static final int MAX_PER_MEMBER_AND_DAY = 50;
@@ -122,7 +121,7 @@ public final class InvitationService extends AdminServiceBase {
                                     Invitation.BY_FOUNDING,
                                     baseUrl,
                                     Role.OPERATOR,
-                                    DEFAULT_DAYS,
+                                    Limits.DEFAULT_INVITATION_DAYS,
                                     1)
                             .link()
                             .text());

@@ -1,8 +1,5 @@
 package coop.sahkar.coordinator.capacity;
 
-import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.ModelManifest;
-import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -48,15 +45,5 @@ public record ModelSize(long neededBytes, long unitBytes, long tokenBytes) {
                         .orElse(0);
         long layers = footprint.blockBytes().sum(new Span(0, cuts.blockCount()));
         return new ModelSize(needed, unit, (long) (layers * activeShare) + footprint.outputBytes());
-    }
-
-    /** Returns the sizes of a published model. */
-    public static ModelSize of(ModelRecord model) {
-        ModelManifest manifest = model.manifest();
-        return of(
-                model.footprint(),
-                manifest.preferredCuts(FeatureLevel.SUPPORTED),
-                manifest.contextLength(),
-                1);
     }
 }

@@ -2,14 +2,11 @@ package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.ModelFaults;
-import coop.sahkar.coordinator.capacity.ModelCard;
-import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.coordinator.liveness.DonorStatus;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
-import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.placement.ContextLimits;
 import coop.sahkar.coordinator.placement.PlacedMemory;
 import coop.sahkar.coordinator.routing.Availability;
@@ -69,7 +66,7 @@ public final class PoolStatusView {
     private final ModelFaults modelFaults;
     private final PlanOutcome plan;
     private final LongSupplier unixMillis;
-    private final Map<String, Facts> facts = new ConcurrentHashMap<>();
+    private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
     private final ContextLimits sessionCapacity = new ContextLimits();
     private final ToLongFunction<String> relayedBytes;
@@ -219,16 +216,8 @@ public final class PoolStatusView {
         return Availability.of(state, model, presence, plan, unixMillis.getAsLong());
     }
 
-    /** What never changes about a model. */
-    private record Facts(long neededBytes, ModelCard card) {}
-
-    private Facts facts(ModelRecord model) {
-        return facts.computeIfAbsent(
-                model.id(),
-                _ ->
-                        new Facts(
-                                ModelSize.of(model).neededBytes(),
-                                ModelCard.of(ManifestReader.metadata(model.manifest()))));
+    private ModelFacts facts(ModelRecord model) {
+        return facts.computeIfAbsent(model.id(), _ -> ModelFacts.of(model));
     }
 
     private boolean isFailing(ModelRecord model, Availability availability) {
@@ -305,7 +294,7 @@ public final class PoolStatusView {
                 .setFault(modelFaults.cause(model.id()))
                 .setState(state(model, availability))
                 .setPinned(model.pinned())
-                .setNeededBytes(facts(model).neededBytes())
+                .setNeededBytes(facts(model).size().neededBytes())
                 .setHasSpare(readiness.holders() > 1)
                 .setVision(model.manifest().readsImages())
                 .setNameIsTaken(!model.phase().hasName());
@@ -343,7 +332,7 @@ public final class PoolStatusView {
                 .setFirstLoad(model.phase().isIncomplete())
                 .setVision(model.manifest().readsImages())
                 .setExpiresAtMillis(state.expiresAtMillis(model))
-                .setNeededBytes(facts(model).neededBytes())
+                .setNeededBytes(facts(model).size().neededBytes())
                 .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)
                 .build();
     }

@@ -12,8 +12,8 @@ import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.PublicAddress;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.page.PageVisibility;
-import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerGate;
@@ -84,7 +84,7 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
             return refuse(call, headers, denial.get());
         }
         if (operation.reason() != ReasonRule.NONE) {
-            String reason = context.request().headers().get(Actor.REASON_HEADER, "");
+            String reason = context.request().headers().get(Wire.REASON_HEADER, "");
             try {
                 Callers.setReason(context, URLDecoder.decode(reason, StandardCharsets.UTF_8));
             } catch (IllegalArgumentException malformed) {

@@ -27,6 +27,8 @@ public final class PageFiles {
     /** The HTML page that references all other files. */
     private static final String SHELL = "index.html";
 
+    private static final String STYLE = "page.css";
+
     private static final String DIGEST_PLACEHOLDER = "{digest}";
 
     /**
@@ -63,7 +65,6 @@ public final class PageFiles {
         "markdown.js",
         "membership.js",
         "message.js",
-        "page.css",
         "pool.js",
         "recovery.js",
         "requests.js",
@@ -139,16 +140,16 @@ public final class PageFiles {
         Stream.of(APP_FILES, LAZY_FILES)
                 .flatMap(Stream::of)
                 .forEach(name -> all.put(name, bytes(name)));
+        String style = PoolStyle.colours() + new String(bytes(STYLE), StandardCharsets.UTF_8);
+        all.put(STYLE, style.getBytes(StandardCharsets.UTF_8));
         LIBRARIES.forEach(library -> all.put(library.name(), bytes(library)));
         byte[] page = bytes(SHELL);
         MessageDigest hash = Sha256.newDigest();
         all.values().forEach(hash::update);
         String digest = HexFormat.of().formatHex(hash.digest(page), 0, DIGEST_BYTES);
         String modules =
-                Stream.of(APP_FILES)
-                        .filter(name -> name.endsWith(".js"))
-                        .map(PRELOAD_LINK::formatted)
-                        .collect(Collectors.joining());
+                Stream.of(APP_FILES).map(PRELOAD_LINK::formatted).collect(Collectors.joining());
+
         String shell =
                 new String(page, StandardCharsets.UTF_8)
                         .replace(PRELOAD_PLACEHOLDER, modules)

@@ -6,16 +6,15 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.Objects;
 
-/** What other pages take from the web UI's style sheet. */
+/** The style that the web UI and a worker's page share. */
 public final class PoolStyle {
     private PoolStyle() {}
 
-    /** Returns the rules that define the colours, which precede the first general rule. */
+    /** Returns the rules that define the colours. */
     public static String colours() {
         try (InputStream in =
-                Objects.requireNonNull(PoolStyle.class.getResourceAsStream("page.css"))) {
-            String css = new String(in.readAllBytes(), StandardCharsets.UTF_8);
-            return css.substring(css.indexOf(":root"), css.indexOf("\n* {"));
+                Objects.requireNonNull(PoolStyle.class.getResourceAsStream("colours.css"))) {
+            return new String(in.readAllBytes(), StandardCharsets.UTF_8);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }

@@ -26,7 +26,7 @@ import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.gateway.http.MethodRouter;
 import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
@@ -547,7 +547,7 @@ class AccessTableTest {
                                 "Accounts/" + method.getBareMethodName(),
                                 reason ->
                                         pool.newClient(Sender.OPERATOR)
-                                                .header(Actor.REASON_HEADER, reason)
+                                                .header(Wire.REASON_HEADER, reason)
                                                 .call(method, request.replace("REASON", reason))));
         requests.put(
                 "Identity/Revoke",

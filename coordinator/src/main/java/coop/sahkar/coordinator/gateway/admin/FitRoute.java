@@ -2,17 +2,15 @@ package coop.sahkar.coordinator.gateway.admin;
 
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.capacity.Candidate;
-import coop.sahkar.coordinator.capacity.ModelCard;
-import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.coordinator.capacity.WellKnownModels;
+import coop.sahkar.coordinator.control.ModelFacts;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
-import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import java.io.IOException;
 import java.util.Map;
@@ -71,9 +69,9 @@ final class FitRoute {
                                 model.manifest().name(),
                                 model.id(),
                                 model.manifest().fileBytes(),
-                                ModelCard.of(ManifestReader.metadata(model.manifest())).licence(),
+                                ModelFacts.of(model).card().licence(),
                                 model.manifest().contextLength(),
-                                ModelSize.of(model)))
+                                ModelFacts.sizeOf(model)))
                 .or(() -> Optional.ofNullable(inspected.get(reference)))
                 .or(() ->
                         WellKnownModels.ALL.stream()

@@ -20,6 +20,7 @@ import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Role;
+import coop.sahkar.proto.Limits;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
@@ -101,8 +102,8 @@ public final class InvitationRoutes {
     private HttpResponse create(AdminRequest request) {
         JsonFields body = request.optionalBody();
         long days =
-                body.integer("days", 1, InvitationService.MAX_DAYS)
-                        .orElse(InvitationService.DEFAULT_DAYS);
+                body.integer("days", 1, Limits.MAX_INVITATION_DAYS)
+                        .orElse(Limits.DEFAULT_INVITATION_DAYS);
         long uses = body.integer("uses", 1, SignupRules.MAX_USES).orElse(1);
         InvitationService.Created created =
                 invitations.create(

@@ -36,6 +36,9 @@ import org.jspecify.annotations.Nullable;
  * documented otherwise.
  */
 public interface GatewayPool {
+    /** Why a pool without TLS issues no join token. */
+    String NO_JOIN_TOKENS = "This pool has no certificates: a machine joins it without a token.";
+
     /** The coordinator's clock and timeout factor. */
     Time time();
 

@@ -78,8 +78,7 @@ public abstract class StubGatewayPool implements GatewayPool {
 
     @Override
     public String createAccountToken(Actor owner, Role role, int minutes) {
-        throw new IllegalArgumentException(
-                "This pool has no certificates: a machine joins it without a token.");
+        throw new IllegalArgumentException(NO_JOIN_TOKENS);
     }
 
     @Override

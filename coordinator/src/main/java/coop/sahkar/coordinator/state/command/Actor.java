@@ -16,9 +16,6 @@ public record Actor(
     /** The pseudo-account of whoever acts with a coordinator's own key or certificate. */
     public static final String HOST = "operator-of-the-host";
 
-    /** The gRPC metadata that carries a reason, percent-encoded. */
-    public static final String REASON_HEADER = "sahkar-reason";
-
     public Actor(String account, String reason, String proposalId, long atMillis) {
         this(account, reason, proposalId, atMillis, "");
     }

@@ -20,6 +20,7 @@ import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Role;
+import coop.sahkar.proto.Limits;
 import java.util.Objects;
 import java.util.Optional;
 
@@ -41,11 +42,11 @@ final class AuthorityRules {
 
     private static Optional<String> problem(
             PoolState before, PoolState after, Command command, Actor actor) {
-        if (actor.reason().length() > VoteRules.MAX_REASON_CHARS
+        if (actor.reason().length() > Limits.MAX_REASON_CHARS
                 || !actor.reason().matches("\\P{Cntrl}*")) {
             return Optional.of(
                     "a reason is one line of at most %s characters"
-                            .formatted(VoteRules.MAX_REASON_CHARS));
+                            .formatted(Limits.MAX_REASON_CHARS));
         }
         if (actor.isProposal()) {
             return when(

@@ -17,6 +17,7 @@ import coop.sahkar.governance.vote.Proposal.Outcome;
 import coop.sahkar.governance.vote.Proposal.Result;
 import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.governance.vote.Statement;
+import coop.sahkar.proto.Limits;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -36,7 +37,6 @@ import java.util.function.UnaryOperator;
  */
 public final class VoteRules {
     /** The maximum length of a proposal's rationale. */
-    public static final int MAX_REASON_CHARS = 500;
 
     /** The maximum number of settings per proposal. */
     public static final int MAX_CHANGES = 32;
@@ -105,7 +105,7 @@ public final class VoteRules {
                                             ? "changes 1 to %s settings".formatted(MAX_CHANGES)
                                             : "to %s names its subject, changes no settings"
                                                     .formatted(proposal.motion().kind().label()),
-                                    MAX_REASON_CHARS));
+                                    Limits.MAX_REASON_CHARS));
         }
         long openByAuthor = open.stream().filter(p -> p.author().equals(proposal.author())).count();
         if (open.size() >= ProposalRegistry.MAX_OPEN
@@ -138,7 +138,7 @@ public final class VoteRules {
         return proposal.id().isEmpty()
                 || proposal.id().length() > MAX_ID
                 || proposal.reason().isBlank()
-                || proposal.reason().length() > MAX_REASON_CHARS
+                || proposal.reason().length() > Limits.MAX_REASON_CHARS
                 || !(proposal.reason() + subject).matches("\\P{Cntrl}*")
                 || !proposal.isOpen()
                 || !proposal.votes().isEmpty()

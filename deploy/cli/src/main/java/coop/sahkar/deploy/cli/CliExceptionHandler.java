@@ -107,10 +107,27 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
     private static int exitCode(Throwable failure) {
         return switch (failure) {
             case CommandFailure e -> e.exitCode();
-            case InferenceException e -> ExitCode.of(e);
+            case InferenceException e -> exitCode(e);
             case StatusRuntimeException e when e.getStatus().getCode() == Status.Code.UNAVAILABLE ->
                     ExitCode.UNREACHABLE;
             default -> ExitCode.FAILED;
+        };
+    }
+
+    private static int exitCode(InferenceException failure) {
+        return switch (failure) {
+            case InferenceException.Unreachable _ -> ExitCode.UNREACHABLE;
+            case InferenceException.ModelIncomplete _ -> ExitCode.MODEL_INCOMPLETE;
+            case InferenceException.ModelNotFound _ -> ExitCode.MODEL_NOT_FOUND;
+            case InferenceException.Overloaded _ -> ExitCode.OVERLOADED;
+            case InferenceException.Cancelled _ -> ExitCode.INTERRUPTED;
+            case InferenceException.InvalidRequest _,
+                    InferenceException.ContextLengthExceeded _,
+                    InferenceException.Lost _,
+                    InferenceException.DeadlineExceeded _,
+                    InferenceException.Unauthorized _,
+                    InferenceException.PoolFault _ ->
+                    ExitCode.FAILED;
         };
     }
 

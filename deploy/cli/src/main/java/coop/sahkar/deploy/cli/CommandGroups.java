@@ -11,7 +11,6 @@ import coop.sahkar.deploy.cli.admin.StatusCommand;
 import coop.sahkar.deploy.cli.admin.UsageCommand;
 import coop.sahkar.deploy.cli.admin.VoteCommand;
 import coop.sahkar.deploy.cli.admin.WorkersCommand;
-import coop.sahkar.deploy.cli.coordinator.CoordinatorCommand;
 import coop.sahkar.deploy.cli.doctor.DoctorCommand;
 import coop.sahkar.deploy.cli.install.DonorInstallation;
 import coop.sahkar.deploy.cli.install.LlamaCommand;
@@ -33,12 +32,12 @@ import coop.sahkar.deploy.cli.worker.LimitsCommand;
 import coop.sahkar.deploy.cli.worker.PauseCommand;
 import coop.sahkar.deploy.cli.worker.ResumeCommand;
 import coop.sahkar.deploy.cli.worker.WorkerCommand;
-import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.ServiceLoader;
+import java.util.stream.Stream;
 import picocli.CommandLine.Help;
 import picocli.CommandLine.HelpCommand;
 
@@ -47,12 +46,15 @@ final class CommandGroups {
     /** One section of {@code sahkar --help}: picocli command classes by name. */
     private record Group(String heading, List<Map.Entry<String, Class<?>>> commands) {}
 
-    private static final List<Group> BUILT_IN =
+    /** Stands for a class that a {@link CommandProvider} of another module supplies. */
+    private static final Class<?> PROVIDED = CommandProvider.class;
+
+    private static final List<Group> GROUPS =
             List.of(
                     new Group(
                             "Use a pool",
                             List.of(
-                                    entry("demo", DemoCommand.class),
+                                    entry("demo", PROVIDED),
                                     entry("join", JoinCommand.class),
                                     entry("chat", ChatCommand.class),
                                     entry("complete", CompleteCommand.class),
@@ -73,7 +75,7 @@ final class CommandGroups {
                     new Group(
                             "Operate a pool",
                             List.of(
-                                    entry("coordinator", CoordinatorCommand.class),
+                                    entry("coordinator", PROVIDED),
                                     entry("publish", PublishCommand.class),
                                     entry("invite", InviteCommand.class),
                                     entry("status", StatusCommand.class),
@@ -91,9 +93,15 @@ final class CommandGroups {
                                     entry("ledger", LedgerCommand.class),
                                     entry("record", RecordCommand.class))),
                     new Group(
+                            "Measure and test",
+                            List.of(
+                                    entry("bench", PROVIDED),
+                                    entry("faults", PROVIDED),
+                                    entry("simulate", PROVIDED))),
+                    new Group(
                             "Other",
                             List.of(
-                                    entry("prepare", PrepareCommand.class),
+                                    entry("prepare", PROVIDED),
                                     entry("version", VersionCommand.class),
                                     entry("help", HelpCommand.class))));
 
@@ -101,61 +109,58 @@ final class CommandGroups {
     private static final Map<String, String> SUMMARIES =
             Map.of("help", "Show the help of a command.");
 
-    /** Searches the class path once, and only if a built-in command is not enough. */
-    private static final class AllGroups {
-        static final List<Group> LIST = loadGroups();
-    }
-
     private CommandGroups() {}
 
-    /** Finds a command of this module without searching the class path for others. */
-    static Optional<Class<?>> builtIn(String name) {
-        return Optional.ofNullable(byName(BUILT_IN).get(name));
+    /** Finds a command; empty if there is none, or this installation lacks it. */
+    static Optional<Class<?>> find(String name) {
+        Optional<Class<?>> listed =
+                entries()
+                        .filter(command -> command.getKey().equals(name))
+                        .findFirst()
+                        .map(Map.Entry::getValue);
+        if (!listed.equals(Optional.of(PROVIDED))) {
+            return listed;
+        }
+        return ServiceLoader.load(CommandProvider.class).stream()
+                .filter(_ -> !DonorInstallation.lacks(name))
+                .<Class<?>>flatMap(
+                        provider -> Stream.ofNullable(provider.get().commands().get(name)))
+                .findFirst();
+    }
+
+    private static Stream<Map.Entry<String, Class<?>>> entries() {
+        return GROUPS.stream().flatMap(group -> group.commands().stream());
     }
 
     /** Every command by name, in help order. */
     static Map<String, Class<?>> all() {
-        return byName(AllGroups.LIST);
+        Map<String, Class<?>> commands = new LinkedHashMap<>();
+        entries()
+                .map(Map.Entry::getKey)
+                .forEach(name -> find(name).ifPresent(type -> commands.put(name, type)));
+        return commands;
     }
 
     /** Renders the command list of {@code sahkar --help}, one line per command. */
     static String render(Help help) {
         StringBuilder text = new StringBuilder();
-        for (Group group : AllGroups.LIST) {
-            text.append("%n%s:%n".formatted(group.heading()));
-            for (String name : byName(List.of(group)).keySet()) {
+        for (Group group : GROUPS) {
+            String heading = "%n%s:%n".formatted(group.heading());
+            for (Map.Entry<String, Class<?>> listed : group.commands()) {
+                String name = listed.getKey();
                 Help command = help.subcommands().get(name);
                 if (command != null) {
                     String description = command.commandSpec().usageMessage().description()[0];
-                    text.append(
-                            "  %-12s %s%n"
-                                    .formatted(name, SUMMARIES.getOrDefault(name, description)));
+                    text.append(heading)
+                            .append(
+                                    "  %-12s %s%n"
+                                            .formatted(
+                                                    name,
+                                                    SUMMARIES.getOrDefault(name, description)));
+                    heading = "";
                 }
             }
         }
         return text.toString();
-    }
-
-    private static List<Group> loadGroups() {
-        List<Group> groups = new ArrayList<>(BUILT_IN);
-        if (DonorInstallation.current().isPresent()) {
-            return BUILT_IN;
-        }
-        for (CommandProvider provider : ServiceLoader.load(CommandProvider.class)) {
-            // "Other" stays last.
-            groups.add(
-                    groups.size() - 1,
-                    new Group(provider.heading(), List.copyOf(provider.commands().entrySet())));
-        }
-        return List.copyOf(groups);
-    }
-
-    private static Map<String, Class<?>> byName(List<Group> groups) {
-        Map<String, Class<?>> commands = new LinkedHashMap<>();
-        for (Group group : groups) {
-            group.commands().forEach(command -> commands.put(command.getKey(), command.getValue()));
-        }
-        commands.keySet().removeIf(DonorInstallation::lacks);
-        return commands;
     }
 }

@@ -9,7 +9,6 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.VersionCommand;
-import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.terminal.WindowsProcess;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
@@ -135,7 +134,7 @@ public final class Sahkar implements Runnable {
     /** Returns only the invoked command where possible, because picocli's reflection is slow. */
     private static Map<String, Class<?>> commandsToLoad(String[] args) {
         String first = args.length == 0 ? "" : args[0];
-        return CommandGroups.builtIn(first)
+        return CommandGroups.find(first)
                 .filter(type -> !NEED_ALL_COMMANDS.contains(type))
                 .map(type -> Map.<String, Class<?>>of(first, type))
                 .orElseGet(CommandGroups::all);
@@ -148,7 +147,7 @@ public final class Sahkar implements Runnable {
     private static CommandLine buildCommandLine(Map<String, Class<?>> commands) {
         CommandLine command = new CommandLine(new Sahkar(CommandSpec.create()));
         commands.forEach(command::addSubcommand);
-        command.registerConverter(Path.class, XdgFolders::parsePath);
+        command.registerConverter(Path.class, Settings::parsePath);
         command.registerConverter(boolean.class, BooleanConverter::parse);
         command.setHelpFactory(PreferredNamesHelp::new);
         command.setUsageHelpAutoWidth(!WindowsProcess.IS_WINDOWS); // There it would start cmd.exe.

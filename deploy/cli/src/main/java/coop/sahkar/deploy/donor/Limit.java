@@ -11,7 +11,6 @@ import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import picocli.CommandLine.TypeConversionException;
 
 /** The limits that a donor can set, and the machine's name. Values are kept as they were typed. */
 public enum Limit {
@@ -166,29 +165,23 @@ public enum Limit {
      * keep awake.
      */
     long number(String text) {
-        try {
-            return switch (this) {
-                case MEMORY, VRAM, DISK, MONTHLY_TRAFFIC ->
-                        new MemorySize.Converter().convert(text).bytes();
-                case LOG_DISK, CACHE_DISK -> new MemorySize.ZeroAllowedConverter().convert(text);
-                case THREADS -> threads(text);
-                case UPLOAD -> uploadRate(text);
-                case WHEN_IDLE, UNLOAD_IDLE -> Durations.parse(text.strip(), true).toMillis();
-                case ON_BATTERY -> pausesOnBattery(text) ? 1 : 0;
-                case KEEP_AWAKE ->
-                        SettingParser.parseBoolean(text)
-                                        .orElseThrow(() ->
-                                                new IllegalArgumentException(
-                                                        "'%s' is neither yes nor no"
-                                                                .formatted(text)))
-                                ? 1
-                                : 0;
-                case HOURS, GPU, GPU_CARDS, NAME ->
-                        throw new IllegalStateException(this + " is not a number");
-            };
-        } catch (TypeConversionException e) {
-            throw new IllegalArgumentException(e.getMessage(), e);
-        }
+        return switch (this) {
+            case MEMORY, VRAM, DISK, MONTHLY_TRAFFIC -> MemorySize.parse(text);
+            case LOG_DISK, CACHE_DISK -> MemorySize.parseOrZero(text);
+            case THREADS -> threads(text);
+            case UPLOAD -> uploadRate(text);
+            case WHEN_IDLE, UNLOAD_IDLE -> Durations.parse(text.strip(), true).toMillis();
+            case ON_BATTERY -> pausesOnBattery(text) ? 1 : 0;
+            case KEEP_AWAKE ->
+                    SettingParser.parseBoolean(text)
+                                    .orElseThrow(() ->
+                                            new IllegalArgumentException(
+                                                    "'%s' is neither yes nor no".formatted(text)))
+                            ? 1
+                            : 0;
+            case HOURS, GPU, GPU_CARDS, NAME ->
+                    throw new IllegalStateException(this + " is not a number");
+        };
     }
 
     private static int threads(String text) {

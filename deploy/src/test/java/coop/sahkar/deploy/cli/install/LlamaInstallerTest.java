@@ -149,7 +149,12 @@ class LlamaInstallerTest {
                         PublicTrust.system(),
                         Map.of(),
                         time)) {
-            return new LlamaInstaller(archives, release(), downloader, check, notes::add)
+            return new LlamaInstaller(
+                            archives,
+                            release(),
+                            (archive, into, _) -> downloader.fetch(archive, into, _ -> {}),
+                            check,
+                            notes::add)
                     .install(backends);
         }
     }

@@ -38,21 +38,20 @@ class ValuesTest {
         "8\u00A0GB, 8589934592"
     })
     void memorySizesAcceptCommonNotations(String text, long bytes) {
-        assertThat(new MemorySize.Converter().convert(text).bytes()).isEqualTo(bytes);
+        assertThat(MemorySize.parse(text)).isEqualTo(bytes);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "0", "-1G", "8", "16", "8X", "lots", "1,500M", "99999999999G"})
     void invalidMemorySizesAreRefused(String text) {
-        assertThatThrownBy(() -> new MemorySize.Converter().convert(text))
-                .isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> MemorySize.parse(text))
+                .isInstanceOf(IllegalArgumentException.class);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"0", "0G", "0,0 GB"})
     void zeroIsReportedAsZeroWithOrWithoutAUnit(String text) {
-        assertThatThrownBy(() -> new MemorySize.Converter().convert(text))
-                .hasMessageContaining("is zero");
+        assertThatThrownBy(() -> MemorySize.parse(text)).hasMessageContaining("is zero");
     }
 
     @ParameterizedTest

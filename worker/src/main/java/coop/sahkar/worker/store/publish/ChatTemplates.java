@@ -28,7 +28,7 @@ public final class ChatTemplates {
      *
      * @param override the template supplied by the publisher; empty if none
      */
-    static ChatTemplate of(Metadata metadata, String override) {
+    public static ChatTemplate of(Metadata metadata, String override) {
         List<MetadataValue> tokens =
                 metadata.array("tokenizer.ggml.tokens")
                         .map(MetadataValue.ArrayValue::items)

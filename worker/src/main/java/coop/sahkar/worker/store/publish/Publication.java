@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store.publish;
 
+import coop.sahkar.worker.gguf.Metadata;
 import coop.sahkar.worker.store.piece.RunOnce;
 import java.io.IOException;
 import java.util.List;
@@ -15,7 +16,8 @@ public final class Publication implements AutoCloseable {
     private final String modelId;
     private final List<String> sources;
     private final boolean alreadyPublished;
-    private final String chatProblem;
+    private final String chatTemplate;
+    private final Metadata metadata;
     private final Optional<String> warning;
     private final boolean relayed;
     private final Runnable onClose;
@@ -24,7 +26,7 @@ public final class Publication implements AutoCloseable {
             String modelId,
             List<String> sources,
             boolean alreadyPublished,
-            String chatProblem,
+            String chatTemplate,
             Optional<String> warning,
             @Nullable PublisherServer server,
             ModelOrigin.ServedCatalog served,
@@ -32,7 +34,8 @@ public final class Publication implements AutoCloseable {
         this.modelId = modelId;
         this.sources = List.copyOf(sources);
         this.alreadyPublished = alreadyPublished;
-        this.chatProblem = chatProblem;
+        this.chatTemplate = chatTemplate;
+        this.metadata = origin.model().metadata();
         this.warning = warning;
         this.relayed = server != null && server.isRelayed();
         this.onClose = RunOnce.of(() -> shutDown(server, served, origin));
@@ -53,9 +56,13 @@ public final class Publication implements AutoCloseable {
         return alreadyPublished;
     }
 
-    /** A message that explains why the model cannot be used for chat; empty if it can. */
-    public String chatProblem() {
-        return chatProblem;
+    /** The chat template that a publisher supplied, now or earlier; empty if none did. */
+    public String chatTemplate() {
+        return chatTemplate;
+    }
+
+    public Metadata metadata() {
+        return metadata;
     }
 
     /** A warning about tensors that appear to be damaged. */

@@ -1,6 +1,5 @@
 package coop.sahkar.worker.store.publish;
 
-import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
@@ -166,10 +165,7 @@ public final class Publisher {
                     reply.getModelId(),
                     sources,
                     reply.getAlreadyPublished(),
-                    ChatTemplates.of(origin.model().metadata(), options.chatTemplate())
-                            .check()
-                            .map(Problem::message)
-                            .orElse(""),
+                    options.chatTemplate(),
                     warning,
                     server,
                     served,

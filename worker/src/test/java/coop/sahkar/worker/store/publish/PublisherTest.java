@@ -283,24 +283,24 @@ class PublisherTest {
     }
 
     @Test
-    void anUnrenderableChatTemplateDisablesOnlyChat() throws Exception {
+    void anUnrenderableChatTemplateDoesNotStopThePublication() throws Exception {
         Path broken = withTemplate();
         PublishOptions options = options();
         try (Publication publication = Publisher.publish(broken, options, ProgressListener.NONE)) {
-            assertThat(publication.chatProblem()).contains("chat template", "line 1");
+            assertThat(publication.metadata().text("tokenizer.chat_template")).isPresent();
         }
         assertThat(published).hasSize(1);
     }
 
     @Test
-    void aMissingTemplateIsReportedUnlessOneIsSupplied() throws Exception {
+    void aSuppliedTemplateIsWrittenIntoTheHeadsShard() throws Exception {
         PublishOptions options = options();
         try (Publication publication = Publisher.publish(path, options, ProgressListener.NONE)) {
-            assertThat(publication.chatProblem()).contains("has no chat template");
+            assertThat(publication.chatTemplate()).isEmpty();
         }
-        PublishOptions given = options.withChatTemplate(ChatTemplateOverride.read("zephyr"));
+        PublishOptions given = options.withChatTemplate("{{ messages[0].content }}");
         try (Publication publication = Publisher.publish(path, given, ProgressListener.NONE)) {
-            assertThat(publication.chatProblem()).isEmpty();
+            assertThat(publication.chatTemplate()).isEqualTo(given.chatTemplate());
             ModelManifest manifest =
                     new ModelsClient(coordinators(), Transport.OPEN, time)
                             .manifest(publication.modelId());
@@ -317,13 +317,13 @@ class PublisherTest {
     @Test
     void aModelThatIsPublishedAgainKeepsTheTemplateThatItWasGiven() throws Exception {
         PublishOptions options = options();
-        PublishOptions given = options.withChatTemplate(ChatTemplateOverride.read("zephyr"));
+        PublishOptions given = options.withChatTemplate("{{ messages[0].content }}");
         Publisher.publish(path, given, ProgressListener.NONE).close();
         try (Publication again = Publisher.publish(path, options, ProgressListener.NONE)) {
             assertThat(again.alreadyPublished()).isTrue();
-            assertThat(again.chatProblem()).isEmpty();
+            assertThat(again.chatTemplate()).isEqualTo(given.chatTemplate());
         }
-        PublishOptions other = options.withChatTemplate(ChatTemplateOverride.read("chatml"));
+        PublishOptions other = options.withChatTemplate("{{ messages[-1].content }}");
         Publisher.publish(path, other, ProgressListener.NONE).close();
         assertThat(published).hasSize(2);
     }

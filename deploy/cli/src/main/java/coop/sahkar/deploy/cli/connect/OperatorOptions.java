@@ -3,12 +3,12 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.coordinator.state.command.Actor;
-import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.XdgFolders;
 import coop.sahkar.deploy.demo.OperatorStubs;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
@@ -126,17 +126,17 @@ public final class OperatorOptions {
     private ClientInterceptor withReason() {
         Metadata headers = new Metadata();
         headers.put(
-                Metadata.Key.of(Actor.REASON_HEADER, Metadata.ASCII_STRING_MARSHALLER),
+                Metadata.Key.of(Wire.REASON_HEADER, Metadata.ASCII_STRING_MARSHALLER),
                 URLEncoder.encode(checkedReason(), StandardCharsets.UTF_8));
         return MetadataUtils.newAttachHeadersInterceptor(headers);
     }
 
     /** A longer reason could exceed the server's header limit, which gives no useful error. */
     private String checkedReason() {
-        if (reason.get().length() > VoteRules.MAX_REASON_CHARS) {
+        if (reason.get().length() > Limits.MAX_REASON_CHARS) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "--reason: shorten it to %d characters.".formatted(VoteRules.MAX_REASON_CHARS));
+                    "--reason: shorten it to %d characters.".formatted(Limits.MAX_REASON_CHARS));
         }
         return reason.get();
     }

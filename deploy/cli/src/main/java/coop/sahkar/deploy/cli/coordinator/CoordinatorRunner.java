@@ -31,7 +31,6 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Logging;
-import coop.sahkar.deploy.cli.support.MemorySize;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.SahkarHome;
@@ -167,7 +166,7 @@ public final class CoordinatorRunner {
             names = "--model-disk",
             paramLabel = "SIZE",
             defaultValue = "50G",
-            converter = MemorySize.ZeroAllowedConverter.class,
+            converter = DiskSizeConverter.class,
             description =
                     "Disk space for copies of published files, from which new workers download them. 0 makes no copies. Default: ${DEFAULT-VALUE}.")
     private long modelDiskBytes;

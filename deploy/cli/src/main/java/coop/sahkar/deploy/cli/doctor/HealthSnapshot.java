@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.coordinator.BackupStore;
+import coop.sahkar.coordinator.BackupFiles;
 import coop.sahkar.coordinator.Identity;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.model.StoredCopy;
@@ -159,7 +159,7 @@ public record HealthSnapshot(
 
     private static Optional<Instant> newestBackup(Path folder) {
         try {
-            return new BackupStore(folder).newest();
+            return BackupFiles.newest(folder);
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED, "%s cannot be read (%s).".formatted(folder, e), e);

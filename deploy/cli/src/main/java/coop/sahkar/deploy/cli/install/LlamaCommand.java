@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.SahkarHome;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.worker.llama.BundledRelease;
@@ -98,7 +99,8 @@ public final class LlamaCommand extends Subcommand {
                     new LlamaInstaller(
                                     archives,
                                     release,
-                                    downloader,
+                                    (archive, folder, label) ->
+                                            download(downloader, archive, folder, label),
                                     folder -> LlamaLibrary.inDirectory(folder).release(),
                                     this::note)
                             .install(backends)
@@ -119,6 +121,32 @@ public final class LlamaCommand extends Subcommand {
                     e);
         }
         return ExitCode.OK;
+    }
+
+    private static Path download(
+            ArchiveDownloader downloader, LlamaArchive archive, Path folder, String label)
+            throws IOException, InterruptedException {
+        try (Progress progress = Progress.ofBytes(label, archive.bytes())) {
+            return downloader.fetch(
+                    archive,
+                    folder,
+                    new ArchiveDownloader.Listener() {
+                        private String lastReason = "";
+
+                        @Override
+                        public void onProgress(long bytes) {
+                            progress.update(bytes);
+                        }
+
+                        @Override
+                        public void onWaiting(String reason) {
+                            if (!reason.equals(lastReason)) {
+                                progress.printLine(reason);
+                            }
+                            lastReason = reason;
+                        }
+                    });
+        }
     }
 
     /** Adds what the donor does without. */

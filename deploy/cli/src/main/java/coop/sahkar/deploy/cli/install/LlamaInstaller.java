@@ -1,9 +1,7 @@
 package coop.sahkar.deploy.cli.install;
 
-import coop.sahkar.coordinator.common.ArchiveDownloader;
 import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.common.LlamaArchive;
-import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.worker.llama.DownloadedRelease;
@@ -28,12 +26,18 @@ final class LlamaInstaller {
 
     private final List<LlamaArchive> archives;
     private final DownloadedRelease release;
-    private final ArchiveDownloader downloader;
+    private final Downloads downloads;
     private final Check check;
     private final Consumer<String> note;
 
+    /** Downloads an archive into a folder, and shows the progress under a label. */
+    public interface Downloads {
+        Path fetch(LlamaArchive archive, Path folder, String label)
+                throws IOException, InterruptedException;
+    }
+
     /** Tries an unpacked release. */
-    interface Check {
+    public interface Check {
         /** Returns its version, or throws why it does not load. */
         String load(Path folder) throws StageException;
     }
@@ -46,12 +50,12 @@ final class LlamaInstaller {
     LlamaInstaller(
             List<LlamaArchive> archives,
             DownloadedRelease release,
-            ArchiveDownloader downloader,
+            Downloads downloads,
             Check check,
             Consumer<String> note) {
         this.archives = archives;
         this.release = release;
-        this.downloader = downloader;
+        this.downloads = downloads;
         this.check = check;
         this.note = note;
     }
@@ -130,7 +134,12 @@ final class LlamaInstaller {
         }
         Map<LlamaArchive, Path> files = new LinkedHashMap<>();
         for (LlamaArchive archive : needed) {
-            files.put(archive, download(archive));
+            String label =
+                    archive.fileName().startsWith("cudart")
+                            ? "CUDA runtime"
+                            : title(archive.backend()).replace("the ", "") + " archive";
+            files.put(
+                    archive, downloads.fetch(archive, release.root().resolve("downloads"), label));
         }
         FileTrees.delete(folder);
         try {
@@ -140,35 +149,6 @@ final class LlamaInstaller {
         } catch (IOException e) {
             discard(folder);
             throw e;
-        }
-    }
-
-    private Path download(LlamaArchive archive) throws IOException, InterruptedException {
-        try (Progress progress =
-                Progress.ofBytes(
-                        archive.fileName().startsWith("cudart")
-                                ? "CUDA runtime"
-                                : title(archive.backend()).replace("the ", "") + " archive",
-                        archive.bytes())) {
-            return downloader.fetch(
-                    archive,
-                    release.root().resolve("downloads"),
-                    new ArchiveDownloader.Listener() {
-                        private String lastReason = "";
-
-                        @Override
-                        public void onProgress(long bytes) {
-                            progress.update(bytes);
-                        }
-
-                        @Override
-                        public void onWaiting(String reason) {
-                            if (!reason.equals(lastReason)) {
-                                progress.printLine(reason);
-                            }
-                            lastReason = reason;
-                        }
-                    });
         }
     }
 

@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.invite;
 
-import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.support.CommandFailure;
@@ -12,6 +11,7 @@ import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.QrCode;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.Limits;
 import java.net.URI;
 import java.util.Locale;
 import java.util.Map;
@@ -74,12 +74,12 @@ public final class InviteCommand extends Subcommand {
     @Option(
             names = "--days",
             paramLabel = "N",
-            defaultValue = "" + InvitationService.DEFAULT_DAYS,
+            defaultValue = "" + Limits.DEFAULT_INVITATION_DAYS,
             description =
                     "create: how many days the link is valid, at most "
-                            + InvitationService.MAX_DAYS
+                            + Limits.MAX_INVITATION_DAYS
                             + ". Default: ${DEFAULT-VALUE}.")
-    private int days = InvitationService.DEFAULT_DAYS;
+    private int days = Limits.DEFAULT_INVITATION_DAYS;
 
     @Option(
             names = "--uses",

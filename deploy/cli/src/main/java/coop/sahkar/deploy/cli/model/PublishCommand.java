@@ -18,6 +18,7 @@ import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.piece.StoreException;
 import coop.sahkar.worker.store.publish.ChatTemplateOverride;
+import coop.sahkar.worker.store.publish.ChatTemplates;
 import coop.sahkar.worker.store.publish.ModelOrigin;
 import coop.sahkar.worker.store.publish.ModelWithProjector;
 import coop.sahkar.worker.store.publish.Publication;
@@ -306,11 +307,10 @@ public final class PublishCommand extends Subcommand {
 
     /** Explains why the model cannot be used for chat; empty if it can. */
     public static Optional<String> chatWarning(Publication published) {
-        return published.chatProblem().isEmpty()
-                ? Optional.empty()
-                : Optional.of(
-                        "The model supports text completion, but not chat. "
-                                + published.chatProblem());
+        return ChatTemplates.of(published.metadata(), published.chatTemplate())
+                .check()
+                .map(problem ->
+                        "The model supports text completion, but not chat. " + problem.message());
     }
 
     private String readTemplate() {

@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.support;
 
-import coop.sahkar.client.InferenceException;
 import java.util.List;
 
 /** The exit codes of the {@code sahkar} command. */
@@ -49,21 +48,4 @@ public final class ExitCode {
                     "130:interrupted by Ctrl-C");
 
     private ExitCode() {}
-
-    public static int of(InferenceException failure) {
-        return switch (failure) {
-            case InferenceException.Unreachable _ -> UNREACHABLE;
-            case InferenceException.ModelIncomplete _ -> MODEL_INCOMPLETE;
-            case InferenceException.ModelNotFound _ -> MODEL_NOT_FOUND;
-            case InferenceException.Overloaded _ -> OVERLOADED;
-            case InferenceException.Cancelled _ -> INTERRUPTED;
-            case InferenceException.InvalidRequest _,
-                    InferenceException.ContextLengthExceeded _,
-                    InferenceException.Lost _,
-                    InferenceException.DeadlineExceeded _,
-                    InferenceException.Unauthorized _,
-                    InferenceException.PoolFault _ ->
-                    FAILED;
-        };
-    }
 }

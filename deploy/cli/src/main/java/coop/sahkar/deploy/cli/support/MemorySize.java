@@ -1,16 +1,9 @@
 package coop.sahkar.deploy.cli.support;
 
 import coop.sahkar.governance.SettingParser;
-import java.util.OptionalLong;
-import picocli.CommandLine.ITypeConverter;
-import picocli.CommandLine.TypeConversionException;
 
-/**
- * An amount of memory.
- *
- * @param bytes positive
- */
-public record MemorySize(long bytes) {
+/** Parses amounts of memory and disk space, as people type them. */
+public final class MemorySize {
     private static final long MAX_BYTES = 1L << 50;
 
     /**
@@ -18,36 +11,38 @@ public record MemorySize(long bytes) {
      */
     private static final String MISSING_UNIT = "[\\d.,]{1,5}";
 
-    /** Converts a size to bytes, and also accepts {@code 0}. */
-    public static final class ZeroAllowedConverter implements ITypeConverter<Long> {
-        @Override
-        public Long convert(String text) {
-            return text.strip().equals("0") ? 0 : new Converter().convert(text).bytes();
-        }
+    private MemorySize() {}
+
+    /** Like {@link #parse}, and also accepts {@code 0}. */
+    public static long parseOrZero(String text) {
+        return text.strip().equals("0") ? 0 : parse(text);
     }
 
-    /** Parses {@code 8G}, {@code 512M}, {@code 1.5GiB}, {@code 1,5 GB} or plain bytes. */
-    public static final class Converter implements ITypeConverter<MemorySize> {
-        @Override
-        public MemorySize convert(String text) {
-            OptionalLong bytes = SettingParser.parseBytes(text);
-            if (bytes.isEmpty()) {
-                throw new TypeConversionException(
-                        "'" + text + "' is not an amount of memory such as 8G or 512M");
-            }
-            if (bytes.getAsLong() == 0) {
-                throw new TypeConversionException(
-                        "'" + text + "' is zero; specify an amount such as 8G");
-            }
-            String number = text.strip();
-            if (number.matches(MISSING_UNIT)) {
-                throw new TypeConversionException(
-                        "'%s' has no unit; write %sG or %sM".formatted(text, number, number));
-            }
-            if (bytes.getAsLong() > MAX_BYTES) {
-                throw new TypeConversionException("'" + text + "' is not between 1 B and 1 PiB");
-            }
-            return new MemorySize(bytes.getAsLong());
+    /**
+     * Returns the bytes of {@code 8G}, {@code 512M}, {@code 1.5GiB}, {@code 1,5 GB} or a number.
+     *
+     * @throws IllegalArgumentException with a user-facing message
+     */
+    public static long parse(String text) {
+        long bytes =
+                SettingParser.parseBytes(text)
+                        .orElseThrow(() ->
+                                new IllegalArgumentException(
+                                        "'"
+                                                + text
+                                                + "' is not an amount of memory such as 8G or 512M"));
+        if (bytes == 0) {
+            throw new IllegalArgumentException(
+                    "'" + text + "' is zero; specify an amount such as 8G");
         }
+        String number = text.strip();
+        if (number.matches(MISSING_UNIT)) {
+            throw new IllegalArgumentException(
+                    "'%s' has no unit; write %sG or %sM".formatted(text, number, number));
+        }
+        if (bytes > MAX_BYTES) {
+            throw new IllegalArgumentException("'" + text + "' is not between 1 B and 1 PiB");
+        }
+        return bytes;
     }
 }

@@ -27,6 +27,7 @@ import picocli.CommandLine.IDefaultValueProvider;
 import picocli.CommandLine.Model.ArgSpec;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.TypeConversionException;
 
 /**
  * Supplies defaults for options that are not on the command line: from the environment ({@code
@@ -248,17 +249,25 @@ public final class Settings implements IDefaultValueProvider {
     private static Optional<Path> explicitPath(String[] args, Map<String, String> environment) {
         for (int i = 0; i < args.length; i++) {
             if (args[i].startsWith("--config=")) {
-                return Optional.of(XdgFolders.parsePath(args[i].substring("--config=".length())));
+                return Optional.of(parsePath(args[i].substring("--config=".length())));
             }
             if (args[i].equals("--config") && i + 1 < args.length) {
-                return Optional.of(XdgFolders.parsePath(args[i + 1]));
+                return Optional.of(parsePath(args[i + 1]));
             }
         }
-        return Optional.ofNullable(environment.get("SAHKAR_CONFIG")).map(XdgFolders::parsePath);
+        return Optional.ofNullable(environment.get("SAHKAR_CONFIG")).map(Settings::parsePath);
     }
 
     @Override
     public String toString() {
         return "settings " + file.keySet();
+    }
+
+    /** Parses a path and expands {@code ~}, for values that did not pass through a shell. */
+    public static Path parsePath(String input) {
+        if (input.isBlank()) {
+            throw new TypeConversionException("the path is empty; is a variable unset?");
+        }
+        return Path.of(XdgFolders.expandHome(input));
     }
 }

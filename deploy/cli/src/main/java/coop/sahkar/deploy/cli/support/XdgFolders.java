@@ -2,7 +2,6 @@ package coop.sahkar.deploy.cli.support;
 
 import java.nio.file.Path;
 import java.util.Map;
-import picocli.CommandLine.TypeConversionException;
 
 /** Sahkar's default folders, following the XDG base directory specification. */
 public final class XdgFolders {
@@ -21,14 +20,6 @@ public final class XdgFolders {
     /** Disposable state, such as the chat input history: {@code ~/.local/state/sahkar}. */
     public static Path state(Map<String, String> environment) {
         return base(environment, "XDG_STATE_HOME", ".local/state");
-    }
-
-    /** Parses a path and expands {@code ~}, for values that did not pass through a shell. */
-    public static Path parsePath(String input) {
-        if (input.isBlank()) {
-            throw new TypeConversionException("the path is empty; is a variable unset?");
-        }
-        return Path.of(expandHome(input));
     }
 
     /** Replaces a leading {@code ~} with the user's home directory. */

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
-import coop.sahkar.coordinator.capacity.ModelSize;
+import coop.sahkar.coordinator.control.ModelFacts;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
@@ -286,7 +286,7 @@ public final class WeekSimulation implements PlanOutcome {
                             .filter(donor -> donor.stream != 0)
                             .mapToLong(donor -> donor.memoryBytes)
                             .sum();
-            boolean fits = lent >= ModelSize.of(model(chat.modelId)).neededBytes();
+            boolean fits = lent >= ModelFacts.sizeOf(model(chat.modelId)).neededBytes();
             failed += fits ? 1 : 0;
             lackedMemory += fits ? 0 : 1;
             return false;
