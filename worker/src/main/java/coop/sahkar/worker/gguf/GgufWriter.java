@@ -1,6 +1,6 @@
 package coop.sahkar.worker.gguf;
 
-import coop.sahkar.worker.common.AtomicFiles;
+import coop.sahkar.coordinator.common.AtomicFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

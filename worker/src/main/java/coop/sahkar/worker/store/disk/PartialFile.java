@@ -1,7 +1,7 @@
 package coop.sahkar.worker.store.disk;
 
 import coop.sahkar.proto.Sha256;
-import coop.sahkar.worker.common.AtomicFiles;
+import coop.sahkar.coordinator.common.AtomicFiles;
 import coop.sahkar.worker.store.piece.Cancellation;
 import coop.sahkar.worker.store.piece.Digests;
 import coop.sahkar.worker.store.piece.FetchProgress;
