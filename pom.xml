@@ -16,11 +16,17 @@
 
     <modules>
         <module>proto</module>
+        <module>proto/base</module>
+        <module>proto/model</module>
         <module>governance</module>
+        <module>governance/verifier</module>
         <module>coordinator</module>
+        <module>coordinator/gateway</module>
         <module>worker</module>
+        <module>worker/donor</module>
         <module>client</module>
         <module>deploy/cli</module>
+        <module>deploy/server</module>
         <module>deploy/lab</module>
         <module>deploy</module>
     </modules>
@@ -143,7 +149,28 @@
             </dependency>
             <dependency>
                 <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-base</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-model</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-model</artifactId>
+                <version>${project.version}</version>
+                <type>test-jar</type>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
                 <artifactId>sahkar-governance</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-verifier</artifactId>
                 <version>${project.version}</version>
             </dependency>
             <dependency>
@@ -153,7 +180,23 @@
             </dependency>
             <dependency>
                 <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-coordinator</artifactId>
+                <version>${project.version}</version>
+                <type>test-jar</type>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-gateway</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
                 <artifactId>sahkar-worker</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-donor</artifactId>
                 <version>${project.version}</version>
             </dependency>
             <dependency>
@@ -164,6 +207,11 @@
             <dependency>
                 <groupId>coop.sahkar</groupId>
                 <artifactId>sahkar-cli</artifactId>
+                <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-server</artifactId>
                 <version>${project.version}</version>
             </dependency>
             <dependency>

@@ -9,7 +9,7 @@
     </parent>
     <artifactId>sahkar-worker</artifactId>
     <name>Sahkar worker</name>
-    <description>GGUF, shards, llama.cpp through java.lang.foreign, the stage engine and the ring.</description>
+    <description>llama.cpp through java.lang.foreign, prompts, the stage engine and the ring.</description>
 
     <properties>
         <!-- For which systems llama.cpp comes along: here, all, none, keep, or names as in src/main/natives/packages. -->
@@ -23,7 +23,7 @@
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-proto</artifactId>
+            <artifactId>sahkar-model</artifactId>
         </dependency>
         <dependency>
             <groupId>de.kherud</groupId>
@@ -50,11 +50,6 @@
             <artifactId>slf4j-api</artifactId>
         </dependency>
         <dependency>
-            <groupId>org.bouncycastle</groupId>
-            <artifactId>bcpkix-jdk18on</artifactId>
-            <scope>test</scope>
-        </dependency>
-        <dependency>
             <groupId>ch.qos.logback</groupId>
             <artifactId>logback-classic</artifactId>
             <scope>test</scope>
@@ -66,8 +61,10 @@
             <scope>test</scope>
         </dependency>
         <dependency>
-            <groupId>tools.jackson.core</groupId>
-            <artifactId>jackson-databind</artifactId>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-model</artifactId>
+            <type>test-jar</type>
+            <scope>test</scope>
         </dependency>
     </dependencies>
     <profiles>

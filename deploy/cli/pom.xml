@@ -10,24 +10,16 @@
     </parent>
     <artifactId>sahkar-cli</artifactId>
     <name>Sahkar cli</name>
-    <description>The sahkar command. Its tests are in the deploy module, which has the distribution.</description>
+    <description>The sahkar command, for members and donors. Its tests are in the deploy module, which has the distribution.</description>
 
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-proto</artifactId>
+            <artifactId>sahkar-verifier</artifactId>
         </dependency>
         <dependency>
             <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-governance</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-coordinator</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-worker</artifactId>
+            <artifactId>sahkar-donor</artifactId>
         </dependency>
         <dependency>
             <groupId>coop.sahkar</groupId>
@@ -36,10 +28,6 @@
         <dependency>
             <groupId>info.picocli</groupId>
             <artifactId>picocli</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>org.apache.commons</groupId>
-            <artifactId>commons-compress</artifactId>
         </dependency>
         <dependency>
             <groupId>org.jline</groupId>

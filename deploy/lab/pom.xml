@@ -15,7 +15,7 @@
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>
-            <artifactId>sahkar-cli</artifactId>
+            <artifactId>sahkar-server</artifactId>
         </dependency>
     </dependencies>
 </project>

@@ -1,8 +1,9 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.common.AtomicFiles;
-import coop.sahkar.coordinator.common.CoordinatorException;
-import coop.sahkar.coordinator.common.FileTrees;
+import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.datafolder.Identity;
+import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SegmentStore;

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.common.AtomicFiles;
+import coop.sahkar.base.datafolder.BackupFiles;
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.governance.record.Segment;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.AuditLoop;
@@ -9,7 +10,6 @@ import coop.sahkar.coordinator.cluster.ClusterService;
 import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
 import coop.sahkar.coordinator.cluster.SegmentLoop;
 import coop.sahkar.coordinator.cluster.SegmentPeers;
-import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
@@ -24,7 +24,6 @@ import coop.sahkar.coordinator.control.TicketVerifier;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
 import coop.sahkar.coordinator.control.WorkerControlService;
-import coop.sahkar.coordinator.gateway.core.GatewayPool;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;

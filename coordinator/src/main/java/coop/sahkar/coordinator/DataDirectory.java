@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.datafolder.Identity;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.common.PortProbe;
+import coop.sahkar.base.net.PortProbe;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.DatagramSocket;

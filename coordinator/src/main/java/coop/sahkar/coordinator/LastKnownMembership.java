@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.common.AtomicFiles;
+import coop.sahkar.base.files.AtomicFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.raft.RaftNode;
 import java.io.IOException;
 import java.util.List;

@@ -1,9 +1,10 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.datafolder.HostKey;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.cluster.ClusterClient;
 import coop.sahkar.coordinator.cluster.RemovalMonitor;
-import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.FeatureLevel;

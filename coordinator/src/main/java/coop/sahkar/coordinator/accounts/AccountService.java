@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;

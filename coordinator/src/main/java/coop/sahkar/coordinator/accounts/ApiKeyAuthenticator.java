@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.base.ApiKeyFormat;
+import coop.sahkar.base.datafolder.HostKey;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.base.datafolder.HostKey;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;

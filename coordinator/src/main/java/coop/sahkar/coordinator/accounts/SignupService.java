@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.SignupProblem;

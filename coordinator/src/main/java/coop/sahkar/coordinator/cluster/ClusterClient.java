@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.cluster;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentFile;
 import coop.sahkar.proto.SpokenStatus;

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.cluster;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
-import coop.sahkar.coordinator.common.AtomicFiles.Content;
+import coop.sahkar.base.files.AtomicFiles.Content;
 import coop.sahkar.coordinator.common.ChunkedOutput;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.RaftMembers;

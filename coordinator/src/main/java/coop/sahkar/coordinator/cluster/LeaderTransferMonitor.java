@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.proto.time.Time;

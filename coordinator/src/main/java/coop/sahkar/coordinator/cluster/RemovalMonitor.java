@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentFile;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import io.netty.util.NetUtil;
 import java.net.Inet6Address;
 import java.net.InetAddress;

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.proto.Limits;

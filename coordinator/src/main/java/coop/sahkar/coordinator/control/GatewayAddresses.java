@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.state.PoolView;
 import java.util.LinkedHashSet;
 import java.util.List;

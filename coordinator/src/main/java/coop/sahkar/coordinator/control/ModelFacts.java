@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.capacity.ModelCard;
-import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.model.capacity.ModelCard;
+import coop.sahkar.model.capacity.ModelSize;
 
 /** What never changes about a published model. */
 public record ModelFacts(ModelSize size, ModelCard card) {

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import java.net.Inet4Address;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;

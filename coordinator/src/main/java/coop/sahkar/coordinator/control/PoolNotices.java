@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.capacity.Outages;
-import coop.sahkar.coordinator.capacity.PoolCapacity;
-import coop.sahkar.coordinator.state.ModelNames;
+import coop.sahkar.base.ModelNames;
+import coop.sahkar.model.capacity.Outages;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.PoolStatus;

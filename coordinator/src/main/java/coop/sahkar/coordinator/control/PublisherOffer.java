@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.routing.TicketSealer;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.TicketKeyRecord;

@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;

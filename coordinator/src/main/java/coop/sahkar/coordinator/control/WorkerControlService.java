@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.UnsafeByteOperations;
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.identity;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CaBootstrap;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;

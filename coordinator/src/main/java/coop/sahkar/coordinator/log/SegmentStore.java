@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.coordinator.common.AtomicFiles;
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentFile;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.operator;
 
-import coop.sahkar.coordinator.capacity.Candidate;
+import coop.sahkar.model.capacity.Candidate;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;

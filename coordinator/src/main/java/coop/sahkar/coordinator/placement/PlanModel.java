@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.capacity.ModelSize;
+import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.ModelFootprint;

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.capacity.ModelSize;
 import coop.sahkar.coordinator.routing.Coverage;
+import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
-import coop.sahkar.coordinator.common.PortProbe;
+import coop.sahkar.base.net.PortProbe;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.OutcomeCodec;
 import coop.sahkar.coordinator.log.SegmentStore;

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.accounts;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.log.SnapshotCodec;

@@ -2,8 +2,8 @@ package coop.sahkar.coordinator.control;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.Fixtures;
-import coop.sahkar.coordinator.common.AddressScope;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.proto.RelayEndpoint;
 import java.net.InetAddress;

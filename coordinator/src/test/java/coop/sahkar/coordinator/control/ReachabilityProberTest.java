@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.common.AddressScope;
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.WhoReply;

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.crash;
 
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.common.AtomicFiles;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;

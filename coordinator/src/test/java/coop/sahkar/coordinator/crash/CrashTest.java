@@ -3,8 +3,8 @@ package coop.sahkar.coordinator.crash;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.common.CoordinatorException;
 import coop.sahkar.coordinator.crash.CrashRunner.CrashState;
 import coop.sahkar.coordinator.crash.CrashRunner.FullDiskResult;
 import coop.sahkar.coordinator.crash.ParallelChecks.Check;

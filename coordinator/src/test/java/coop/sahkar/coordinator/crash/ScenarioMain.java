@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.crash;
 
-import coop.sahkar.coordinator.common.CoordinatorException;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.io.IOException;
 

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.identity;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.InvitationLink;

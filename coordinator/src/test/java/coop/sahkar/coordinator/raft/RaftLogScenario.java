@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.base.datafolder.DefaultGroup;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.crash.FileSteps;

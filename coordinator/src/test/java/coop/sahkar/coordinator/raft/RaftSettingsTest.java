@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.datafolder.DefaultGroup;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;

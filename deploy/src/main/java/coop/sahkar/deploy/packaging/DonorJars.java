@@ -1,10 +1,7 @@
 package coop.sahkar.deploy.packaging;
 
 import coop.sahkar.coordinator.gateway.download.DonorFiles;
-import coop.sahkar.deploy.cli.install.DonorInstallation;
 import java.io.IOException;
-import java.lang.classfile.AnnotationValue;
-import java.lang.classfile.Attributes;
 import java.lang.classfile.ClassFile;
 import java.lang.classfile.ClassModel;
 import java.lang.classfile.constantpool.ClassEntry;
@@ -31,11 +28,11 @@ import java.util.stream.Collectors;
 /**
  * Derives the jars of a donor's installation from the classes that its commands can reach.
  *
- * <p>The search starts at the main class, and stops at the commands that a donor lacks. A class
- * that code links against is required: the build fails if it is absent or in a server library,
- * unless a library declares it optional. Other references are followed only if their target exists:
- * types in signatures and annotations, service providers, and classes and resources that a string
- * constant names. Jars are kept whole, with their native libraries.
+ * <p>The search starts at the main class, and never enters the code of servers. A class that code
+ * links against is required: the build fails if it is absent or in a server library, unless a
+ * library declares it optional. Other references are followed only if their target exists: types in
+ * signatures and annotations, service providers, and classes and resources that a string constant
+ * names. Jars are kept whole, with their native libraries.
  */
 public final class DonorJars {
     private static final String MAIN_CLASS = "coop/sahkar/deploy/cli/Sahkar";
@@ -45,7 +42,9 @@ public final class DonorJars {
     private static final List<String> SERVER_PACKAGES =
             List.of(
                     "com/linecorp/armeria/",
+                    "coop/sahkar/coordinator/",
                     "coop/sahkar/deploy/lab/",
+                    "coop/sahkar/deploy/server/",
                     "io/netty/",
                     "org/apache/ratis/");
 
@@ -129,9 +128,7 @@ public final class DonorJars {
 
     private void visit(String name) throws IOException {
         ClassModel type = ClassFile.of().parse(index.read(name + ".class"));
-        if (name.startsWith(OWN_CODE) && isMissingCommand(type)) {
-            return;
-        }
+
         classes.add(name);
         jars.add(index.jarOf(name + ".class"));
         index.providersOf(name).forEach(provider -> follow(provider, name));
@@ -144,17 +141,6 @@ public final class DonorJars {
                 default -> {}
             }
         }
-    }
-
-    private static boolean isMissingCommand(ClassModel type) {
-        return type.findAttribute(Attributes.runtimeVisibleAnnotations()).stream()
-                .flatMap(attribute -> attribute.annotations().stream())
-                .filter(found -> found.className().equalsString("Lpicocli/CommandLine$Command;"))
-                .flatMap(command -> command.elements().stream())
-                .anyMatch(element ->
-                        element.name().equalsString("name")
-                                && element.value() instanceof AnnotationValue.OfString name
-                                && DonorInstallation.MISSING_COMMANDS.contains(name.stringValue()));
     }
 
     private void require(String name, String referrer) {

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.ExitCode;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;

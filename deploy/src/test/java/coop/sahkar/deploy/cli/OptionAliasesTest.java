@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.deploy.cli.support.Settings;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -21,16 +21,6 @@ import java.util.stream.Stream;
  * types.
  */
 final class SourceIndex {
-    private static final List<String> MODULES =
-            List.of(
-                    "proto",
-                    "governance",
-                    "coordinator",
-                    "worker",
-                    "client",
-                    "deploy",
-                    "deploy/cli",
-                    "deploy/lab");
 
     /** Matches quoted paths, except JSON pointers and paths of executables. */
     private static final Pattern ROUTE =
@@ -55,11 +45,19 @@ final class SourceIndex {
 
     static SourceIndex read() throws IOException {
         Map<String, String> all = new TreeMap<>();
-        for (String module : MODULES) {
-            try (Stream<Path> files = Files.walk(Page.ROOT.resolve(module).resolve("src"))) {
-                for (Path file : files.filter(SourceIndex::isSource).toList()) {
-                    String name = file.getFileName().toString().replaceFirst("\\..*", "");
-                    all.merge(name, Files.readString(file), (one, other) -> one + "\n" + other);
+        try (Stream<Path> folders =
+                Files.find(
+                        Page.ROOT,
+                        3,
+                        (path, _) ->
+                                path.endsWith("src")
+                                        && Files.exists(path.resolveSibling("pom.xml")))) {
+            for (Path folder : folders.toList()) {
+                try (Stream<Path> files = Files.walk(folder)) {
+                    for (Path file : files.filter(SourceIndex::isSource).toList()) {
+                        String name = file.getFileName().toString().replaceFirst("\\..*", "");
+                        all.merge(name, Files.readString(file), (one, other) -> one + "\n" + other);
+                    }
                 }
             }
         }
@@ -73,7 +71,8 @@ final class SourceIndex {
     /** Returns the gateway's HTTP paths. */
     static Set<String> routes() throws IOException {
         Set<String> routes = new TreeSet<>();
-        try (Stream<Path> files = Files.walk(Page.ROOT.resolve("coordinator/src/main/java"))) {
+        try (Stream<Path> files =
+                Files.walk(Page.ROOT.resolve("coordinator/gateway/src/main/java"))) {
             for (Path file : files.filter(f -> f.toString().endsWith(".java")).toList()) {
                 ROUTE.matcher(Files.readString(file))
                         .results()

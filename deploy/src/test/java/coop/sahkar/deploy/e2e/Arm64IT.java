@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.deploy.cli.Sahkar;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Files;
 import java.nio.file.Path;

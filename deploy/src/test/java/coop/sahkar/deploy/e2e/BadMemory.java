@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.e2e;
 
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufTensor;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufTensor;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.lang.foreign.ValueLayout;

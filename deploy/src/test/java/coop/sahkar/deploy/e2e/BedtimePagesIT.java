@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.microsoft.playwright.options.ColorScheme;
-import coop.sahkar.coordinator.capacity.Candidate;
-import coop.sahkar.coordinator.capacity.WellKnownModels;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.WellKnownModels;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

@@ -3,11 +3,11 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;

@@ -18,7 +18,7 @@ import coop.sahkar.client.http.OpenAiProvider;
 import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;

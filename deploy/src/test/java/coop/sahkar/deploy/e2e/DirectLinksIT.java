@@ -6,9 +6,9 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.Homes.Nat;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;

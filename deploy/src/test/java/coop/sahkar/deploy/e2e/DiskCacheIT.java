@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.ChatMessage;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench.Turn;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;

@@ -5,8 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;

@@ -3,9 +3,9 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.docs.Example;
 import coop.sahkar.deploy.docs.Page;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;

@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.audit.ModelFaults;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.HiddenCodec;
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.net.http.HttpResponse;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.Completion;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.LinkConditions;
-import coop.sahkar.deploy.network.NamespaceNetwork;
-import coop.sahkar.deploy.network.PacketShaper;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.LinkConditions;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.network.PacketShaper;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;

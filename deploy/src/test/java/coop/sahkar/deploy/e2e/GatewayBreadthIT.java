@@ -90,7 +90,7 @@ class GatewayBreadthIT extends WithPool {
      */
     private static List<ObjectNode> ordinarySchemas() throws IOException {
         try (Stream<String> lines =
-                Files.lines(Path.of("../coordinator/src/test/schemas/ordinary.jsonl"))) {
+                Files.lines(Path.of("../coordinator/gateway/src/test/schemas/ordinary.jsonl"))) {
             return lines.map(line -> (ObjectNode) JSON.readTree(line)).toList();
         }
     }

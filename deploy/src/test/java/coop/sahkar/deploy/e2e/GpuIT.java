@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.judge.Verdict;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;

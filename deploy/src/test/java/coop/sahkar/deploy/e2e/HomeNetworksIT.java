@@ -2,9 +2,9 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.e2e.TestInternet.Machine;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;

@@ -3,13 +3,13 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;

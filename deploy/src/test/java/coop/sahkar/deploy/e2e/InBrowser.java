@@ -2,7 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
-import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.base.datafolder.HostKey;
 import coop.sahkar.testing.SystemStage;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;

@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;

@@ -6,12 +6,12 @@ import static org.assertj.core.api.Assertions.contentOf;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.FreePort;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.Homes.Nat;
-import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.deploy.packaging.DonorJarsIT;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.testing.SystemStage;

@@ -9,7 +9,7 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;

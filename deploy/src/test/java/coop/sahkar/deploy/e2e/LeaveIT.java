@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;

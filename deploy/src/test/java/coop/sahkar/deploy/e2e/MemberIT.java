@@ -15,7 +15,7 @@ import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.support.ResourceScope;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;

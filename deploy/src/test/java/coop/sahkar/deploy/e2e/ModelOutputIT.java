@@ -6,14 +6,14 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.store.publish.Publication;
+import coop.sahkar.model.store.publish.PublishOptions;
+import coop.sahkar.model.store.publish.Publisher;
 import coop.sahkar.testing.LlamaSources;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.ring.RingOptions;
-import coop.sahkar.worker.store.publish.Publication;
-import coop.sahkar.worker.store.publish.PublishOptions;
-import coop.sahkar.worker.store.publish.Publisher;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import java.util.Optional;
 
 /** A precondition for tests that create network namespaces. */

@@ -3,10 +3,10 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.FaultedGeneration.Fault;
-import coop.sahkar.deploy.network.LatencyProxy;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.LatencyProxy;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
 import coop.sahkar.testing.CampaignOnly;

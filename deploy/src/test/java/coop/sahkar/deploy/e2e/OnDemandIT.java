@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.sun.net.httpserver.HttpServer;
-import coop.sahkar.coordinator.alerts.AlertLoop;
-import coop.sahkar.coordinator.alerts.Webhook;
+import coop.sahkar.coordinator.gateway.alerts.AlertLoop;
+import coop.sahkar.coordinator.gateway.alerts.Webhook;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
-import coop.sahkar.coordinator.page.PageVisibility;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.net.InetAddress;

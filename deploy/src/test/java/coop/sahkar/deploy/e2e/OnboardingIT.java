@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.TestInternet.Machine;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.OpenSsl;
 import coop.sahkar.testing.Pebble;
 import coop.sahkar.testing.SystemStage;

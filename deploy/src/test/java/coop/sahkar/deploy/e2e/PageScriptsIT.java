@@ -14,7 +14,8 @@ import org.junit.jupiter.api.Test;
 @SystemStage
 class PageScriptsIT {
     private static final Path SOURCES =
-            Path.of("../coordinator/src/main/resources/coop/sahkar/coordinator/page");
+            Path.of(
+                    "../coordinator/gateway/src/main/resources/coop/sahkar/coordinator/gateway/page");
     private static final NpmFolder TOOLS = new NpmFolder("page");
 
     @Test

@@ -1,11 +1,11 @@
 package coop.sahkar.deploy.e2e;
 
-import coop.sahkar.worker.gguf.GgufModel;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorSummary;
-import coop.sahkar.worker.store.piece.Piece;
-import coop.sahkar.worker.store.piece.StoreException;
-import coop.sahkar.worker.store.publish.ModelOrigin;
+import coop.sahkar.model.gguf.GgufModel;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorSummary;
+import coop.sahkar.model.store.piece.Piece;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.model.store.publish.ModelOrigin;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;

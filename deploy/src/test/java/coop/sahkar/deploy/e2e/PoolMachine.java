@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.e2e;
 
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.e2e;
 
-import coop.sahkar.deploy.network.NetworkCommand;
+import coop.sahkar.deploy.server.network.NetworkCommand;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

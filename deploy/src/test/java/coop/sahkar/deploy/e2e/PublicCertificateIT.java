@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.FreePort;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.OpenSsl;
 import coop.sahkar.testing.Pebble;
 import coop.sahkar.testing.SystemStage;

@@ -3,8 +3,8 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.TestInternet.Machine;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.tls.Hosts;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeFolder;

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.e2e;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.StageException;
 import java.nio.file.Path;

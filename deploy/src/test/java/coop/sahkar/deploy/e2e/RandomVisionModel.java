@@ -1,16 +1,16 @@
 package coop.sahkar.deploy.e2e;
 
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufLayout;
-import coop.sahkar.worker.gguf.GgufLayout.TensorSpec;
-import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.MetadataBuilder;
-import coop.sahkar.worker.gguf.MetadataValue;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.ValueType;
-import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufLayout;
+import coop.sahkar.model.gguf.GgufLayout.TensorSpec;
+import coop.sahkar.model.gguf.GgufWriter;
+import coop.sahkar.model.gguf.MetadataBuilder;
+import coop.sahkar.model.gguf.MetadataValue;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.ValueType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.nio.ByteOrder;
 import java.nio.file.Files;

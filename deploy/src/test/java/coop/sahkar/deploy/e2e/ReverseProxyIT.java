@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.ReverseProxy.Kind;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;

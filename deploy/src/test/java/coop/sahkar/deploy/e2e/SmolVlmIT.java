@@ -20,7 +20,7 @@ import com.openai.models.chat.completions.ChatCompletionContentPartImage;
 import com.openai.models.chat.completions.ChatCompletionContentPartText;
 import com.openai.models.chat.completions.ChatCompletionCreateParams;
 import coop.sahkar.deploy.e2e.LlamaVision.Reference;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.testing.SystemStage;
 import java.awt.Color;
 import java.awt.image.BufferedImage;

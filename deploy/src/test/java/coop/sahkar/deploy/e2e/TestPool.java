@@ -4,9 +4,9 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.LatencyProxy;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.LatencyProxy;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.io.IOException;
 import java.net.InetAddress;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.base.datafolder.HostKey;
 import coop.sahkar.deploy.e2e.LlamaVision.Reference;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;

@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.e2e;
 
 import coop.sahkar.client.Completion;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.judge.DivergenceJudge;
-import coop.sahkar.deploy.judge.TokenMargin;
-import coop.sahkar.deploy.judge.Verdict;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.judge.DivergenceJudge;
+import coop.sahkar.deploy.server.judge.TokenMargin;
+import coop.sahkar.deploy.server.judge.Verdict;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;

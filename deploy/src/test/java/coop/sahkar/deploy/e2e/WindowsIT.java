@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.coordinator.common.FileTrees;
-import coop.sahkar.coordinator.common.LlamaArchive;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.base.LlamaArchive;
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.deploy.e2e.TestInternet.Machine;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import coop.sahkar.coordinator.gateway.download.DonorFiles;
 import coop.sahkar.deploy.cli.install.Advice;
-import coop.sahkar.deploy.cli.install.DonorInstallation;
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.donor.install.DonorInstallation;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -34,7 +34,9 @@ public class DonorJarsIT {
                 .map(jar -> jar.replaceFirst("-\\d.*", ""))
                 .contains("commons-lang3", "logback-classic", "jna-jpms", "llama")
                 .contains("prometheus-metrics-exposition-formats")
-                .noneMatch(jar -> jar.matches("(armeria|ratis|netty|sahkar-lab).*"));
+                .noneMatch(jar ->
+                        jar.matches(
+                                "(armeria|ratis|netty|sahkar-(coordinator|gateway|server|lab)).*"));
     }
 
     @Test

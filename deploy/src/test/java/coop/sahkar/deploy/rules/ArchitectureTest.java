@@ -2,7 +2,6 @@ package coop.sahkar.deploy.rules;
 
 import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
-import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -16,18 +15,55 @@ import com.tngtech.archunit.core.importer.ImportOption;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;
 import java.lang.foreign.SymbolLookup;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Random;
+import java.util.Set;
 import java.util.UUID;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
 /** Enforces the dependency rules between modules and packages. */
 class ArchitectureTest {
-    private static final String PROJECT_PACKAGES = "coop.sahkar..";
+    /**
+     * A Maven module.
+     *
+     * @param packageName its root package, under {@code coop.sahkar}
+     * @param uses the folders of the modules that it may use
+     */
+    private record Module(String folder, String packageName, String uses) {}
+
+    private static final String SHARED = "proto proto/base proto/model";
+    private static final String FOR_DONORS =
+            SHARED + " governance governance/verifier worker worker/donor client";
+    private static final String FOR_SERVERS =
+            FOR_DONORS + " deploy/cli coordinator coordinator/gateway";
+
+    private static final List<Module> MODULES =
+            List.of(
+                    new Module("proto", "proto", ""),
+                    new Module("proto/base", "base", "proto"),
+                    new Module("proto/model", "model", "proto proto/base"),
+                    new Module("governance", "governance", "proto"),
+                    new Module("governance/verifier", "verifier", "proto proto/base governance"),
+                    new Module("coordinator", "coordinator", SHARED + " governance"),
+                    new Module(
+                            "coordinator/gateway",
+                            "coordinator.gateway",
+                            SHARED + " governance coordinator"),
+                    new Module("worker", "worker", SHARED),
+                    new Module("worker/donor", "donor", SHARED + " governance worker"),
+                    new Module("client", "client", "proto"),
+                    new Module("deploy/cli", "deploy", FOR_DONORS),
+                    new Module("deploy/server", "deploy.server", FOR_SERVERS),
+                    new Module("deploy/lab", "deploy.lab", FOR_SERVERS + " deploy/server"),
+                    new Module("deploy", "deploy.packaging", "coordinator/gateway"));
+
     private static final String GENERATED = "coop.sahkar.proto.v1..";
 
     /** Packages that convert between protobuf messages and domain values. */
@@ -35,14 +71,16 @@ class ArchitectureTest {
         "coop.sahkar.proto..",
         "coop.sahkar.client..",
         "coop.sahkar.coordinator",
-        "coop.sahkar.coordinator.alerts..",
-        "coop.sahkar.coordinator.capacity..",
+        "coop.sahkar.base.relay..",
+        "coop.sahkar.model.capacity..",
+        "coop.sahkar.model.store..",
+        "coop.sahkar.donor..",
         "coop.sahkar.coordinator.cluster..",
         "coop.sahkar.coordinator.control..",
         "coop.sahkar.coordinator.gateway..",
         "coop.sahkar.coordinator.identity..",
         "coop.sahkar.coordinator.log..",
-        "coop.sahkar.coordinator.page..",
+        "coop.sahkar.coordinator.copies..",
         "coop.sahkar.coordinator.routing..",
         "coop.sahkar.worker.agent..",
         "coop.sahkar.worker.head..",
@@ -52,7 +90,6 @@ class ArchitectureTest {
         "coop.sahkar.worker.relay..",
         "coop.sahkar.worker.peers..",
         "coop.sahkar.worker.ring..",
-        "coop.sahkar.worker.store..",
         "coop.sahkar.deploy.."
     };
 
@@ -110,14 +147,16 @@ class ArchitectureTest {
                     "coop.sahkar.worker.boundarylog.ReplayFrames",
                     "coop.sahkar.worker.engine.session.FrameRules",
                     "coop.sahkar.worker.engine.session.StageSession",
-                    "coop.sahkar.worker.gguf.ModelManifest",
-                    "coop.sahkar.worker.gguf.ShardPlan",
+                    "coop.sahkar.model.gguf.ModelManifest",
+                    "coop.sahkar.model.gguf.ShardPlan",
                     "coop.sahkar.worker.prompt.TextAssembler",
                     "coop.sahkar.worker.peers.PeerLatencyTable");
 
-    /** The modules whose timeouts run on the injected clock; {@code deploy} supplies that clock. */
+    /** The modules whose timeouts run on the injected clock; commands supply that clock. */
     private static final String[] TIMED = {
         "coop.sahkar.proto..",
+        "coop.sahkar.base..",
+        "coop.sahkar.model..",
         "coop.sahkar.governance..",
         "coop.sahkar.coordinator..",
         "coop.sahkar.worker..",
@@ -163,9 +202,9 @@ class ArchitectureTest {
                     "coop.sahkar.worker.draft.DraftModel",
                     "coop.sahkar.worker.engine.StageWarmup",
                     "coop.sahkar.worker.engine.StageEngine",
-                    "coop.sahkar.worker.hub.HubClient",
+                    "coop.sahkar.model.hub.HubClient",
                     "coop.sahkar.worker.peers.GrpcPinger",
-                    "coop.sahkar.worker.store.publish.RemoteModel");
+                    "coop.sahkar.model.store.publish.RemoteModel");
 
     private static JavaClasses projectClasses = new ClassFileImporter().importPackages();
 
@@ -178,19 +217,73 @@ class ArchitectureTest {
     }
 
     @Test
+    void eachClassIsInTheModuleThatItsPackageNames() {
+        assertThat(SourceTree.javaFiles())
+                .map(SourceTree::relative)
+                .filteredOn(file -> file.contains("/src/main/java/"))
+                .hasSizeGreaterThan(1_000)
+                .allSatisfy(file ->
+                        assertThat(file)
+                                .startsWith(
+                                        moduleOf(
+                                                                file.replaceFirst(
+                                                                                ".*/src/main/java/",
+                                                                                "")
+                                                                        .replace('/', '.'))
+                                                        .folder()
+                                                + "/src/"));
+    }
+
+    @Test
     void modulesHaveOnlyAllowedDependencies() {
-        assertDependsOnlyOn("coop.sahkar.proto..");
-        assertDependsOnlyOn("coop.sahkar.governance..", "coop.sahkar.proto..");
-        assertDependsOnlyOn("coop.sahkar.worker..", "coop.sahkar.proto..");
-        assertDependsOnlyOn("coop.sahkar.client..", "coop.sahkar.proto..");
-        assertDependsOnlyOn(
-                "coop.sahkar.coordinator..", "coop.sahkar.governance..", "coop.sahkar.proto..");
+        for (Module module : MODULES) {
+            List<String> allowed = List.of(module.uses().split(" ", -1));
+            assertThat(dependenciesOf(type -> moduleOf(type.getName()).equals(module)))
+                    .as("the modules that %s uses", module.folder())
+                    .filteredOn(used -> !used.equals(module.folder()))
+                    .isSubsetOf(allowed);
+        }
+    }
+
+    /** Replaying the Raft log must not depend on a release's table of architectures. */
+    @Test
+    void theReplicatedStateDoesNotReadModels() {
+        assertThat(dependenciesOf(resideInAnyPackage("coop.sahkar.coordinator.state..")))
+                .contains("governance")
+                .doesNotContain("proto/model");
+    }
+
+    /** Returns the folders of the modules whose classes these classes refer to. */
+    private static Set<String> dependenciesOf(Predicate<JavaClass> origins) {
+        return projectClasses.stream()
+                .filter(origins)
+                .flatMap(type -> type.getDirectDependenciesFromSelf().stream())
+                .map(dependency -> dependency.getTargetClass().getBaseComponentType().getName())
+                .filter(name -> name.startsWith("coop.sahkar."))
+                .map(name -> moduleOf(name).folder())
+                .collect(Collectors.toSet());
+    }
+
+    private static Module moduleOf(String className) {
+        return MODULES.stream()
+                .filter(module -> className.startsWith("coop.sahkar." + module.packageName() + "."))
+                .max(Comparator.comparingInt(module -> module.packageName().length()))
+                .orElseThrow(() -> new AssertionError(className + " is in no module"));
     }
 
     /** The packages of {@code client} are released and cannot move. */
     @Test
     void packagesOutsideTheClientHaveNoCycles() {
-        for (String module : List.of("proto", "governance", "coordinator", "worker", "deploy")) {
+        for (String module :
+                List.of(
+                        "proto",
+                        "base",
+                        "model",
+                        "governance",
+                        "coordinator",
+                        "worker",
+                        "donor",
+                        "deploy")) {
             slices().matching("coop.sahkar.(**)")
                     .should()
                     .beFreeOfCycles()
@@ -313,20 +406,5 @@ class ArchitectureTest {
     /** Nested classes of a core class count as core too. */
     private static boolean isCore(JavaClass type) {
         return CORE_CLASSES.contains(outermost(type));
-    }
-
-    private static void assertDependsOnlyOn(String module, String... others) {
-        String[] allowed = new String[others.length + 1];
-        System.arraycopy(others, 0, allowed, 0, others.length);
-        allowed[others.length] = module;
-        DescribedPredicate<JavaClass> permitted =
-                JavaClass.Predicates.resideOutsideOfPackage(PROJECT_PACKAGES)
-                        .or(resideInAnyPackage(allowed));
-        classes()
-                .that()
-                .resideInAPackage(module)
-                .should()
-                .onlyDependOnClassesThat(permitted)
-                .check(projectClasses);
     }
 }

@@ -1,12 +1,12 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.engine.session.StageStats;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;

@@ -3,7 +3,7 @@ package coop.sahkar.worker.llama;
 import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
-import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.model.gguf.Architecture;
 import java.lang.foreign.Arena;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;

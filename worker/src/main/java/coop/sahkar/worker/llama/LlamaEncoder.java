@@ -2,12 +2,12 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 
+import coop.sahkar.model.gguf.EncoderArchitectures;
+import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.encoder.EncoderTokenizer;
-import coop.sahkar.worker.gguf.EncoderArchitectures;
-import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageLostException;

@@ -2,9 +2,9 @@ package coop.sahkar.worker.llama;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.io.InputStream;

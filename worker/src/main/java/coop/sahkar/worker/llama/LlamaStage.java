@@ -1,8 +1,8 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;

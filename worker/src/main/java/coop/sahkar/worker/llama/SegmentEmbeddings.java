@@ -5,9 +5,9 @@ import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT_UNALIGNED;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufTensor;
-import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufTensor;
+import coop.sahkar.model.gguf.TensorType;
 import java.lang.foreign.Arena;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;

@@ -1,6 +1,8 @@
 package coop.sahkar.worker.relay;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.relay.RelayListener;
+import coop.sahkar.base.relay.RelayedSockets;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;

@@ -1,12 +1,12 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.base.net.Traffic;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.worker.stage.Links;
-import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.BindableService;
 import java.io.IOException;
 import java.net.InetAddress;

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.ring;
 
-import coop.sahkar.worker.traffic.Traffic;
+import coop.sahkar.base.net.Traffic;
 import io.grpc.Attributes;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.net.Traffic;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.RouteStage;
@@ -41,7 +42,6 @@ import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;

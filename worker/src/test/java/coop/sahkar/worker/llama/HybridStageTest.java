@@ -5,12 +5,12 @@ import static coop.sahkar.worker.llama.TestModels.token;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.boundarylog.FakeDisk;
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;

@@ -5,9 +5,9 @@ import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.UnsupportedArchitectures;
 import coop.sahkar.proto.LlamaRelease;
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.UnsupportedArchitectures;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 import java.util.Set;

@@ -3,10 +3,10 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvTree;
 import coop.sahkar.worker.stage.KvTree.Node;

@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.worker.gguf.Metadata;
+import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.worker.stage.Markers;
 import coop.sahkar.worker.stage.StageException;
 import java.io.ByteArrayOutputStream;

@@ -2,7 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.worker.gguf.Metadata;
+import coop.sahkar.model.gguf.Metadata;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;

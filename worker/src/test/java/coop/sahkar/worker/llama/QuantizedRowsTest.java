@@ -2,17 +2,17 @@ package coop.sahkar.worker.llama;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.ManifestBuilder;
+import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.ShardAssembler;
+import coop.sahkar.model.gguf.ShardPlan;
+import coop.sahkar.model.gguf.TensorSource;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.SystemStage;
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.ManifestBuilder;
-import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.ShardAssembler;
-import coop.sahkar.worker.gguf.ShardPlan;
-import coop.sahkar.worker.gguf.TensorSource;
 import coop.sahkar.worker.stage.BatchInput;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

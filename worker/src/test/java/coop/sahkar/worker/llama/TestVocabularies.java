@@ -1,14 +1,14 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufLayout;
-import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.Metadata;
-import coop.sahkar.worker.gguf.MetadataBuilder;
-import coop.sahkar.worker.gguf.MetadataValue;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.ValueType;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufLayout;
+import coop.sahkar.model.gguf.GgufWriter;
+import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.model.gguf.MetadataBuilder;
+import coop.sahkar.model.gguf.MetadataValue;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.ValueType;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.io.IOException;

@@ -2,6 +2,7 @@ package coop.sahkar.worker.relay;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.relay.ReachService;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.ReservedPort;

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.base.net.Traffic;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -14,7 +15,6 @@ import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
-import coop.sahkar.worker.traffic.Traffic;
 import io.grpc.BindableService;
 import java.io.IOException;
 import java.net.InetAddress;

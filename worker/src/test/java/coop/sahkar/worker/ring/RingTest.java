@@ -3,6 +3,7 @@ package coop.sahkar.worker.ring;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.base.net.Traffic;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Problem;
@@ -17,7 +18,6 @@ import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.SharedPrefix;
 import coop.sahkar.worker.stage.StageMessage;
-import coop.sahkar.worker.traffic.Traffic;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.ByteBuffer;

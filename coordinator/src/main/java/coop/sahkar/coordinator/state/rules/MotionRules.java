@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
-import coop.sahkar.coordinator.state.ModelNames;
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;

@@ -89,7 +89,8 @@ class RecordEntryTest {
         String docs = docs();
         String texts =
                 Files.readString(
-                        Path.of("src/main/resources/coop/sahkar/coordinator/page/translations.js"));
+                        Path.of(
+                                "gateway/src/main/resources/coop/sahkar/coordinator/gateway/page/translations.js"));
         for (RecordEntry.EntryType type : RecordEntry.EntryType.values()) {
             String label = RecordEntry.label(type);
             assertThat(pinned).contains("{\"type\":\"" + label + "\"");

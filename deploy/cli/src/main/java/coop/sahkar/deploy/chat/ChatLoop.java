@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.chat;
 
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.coordinator.state.ModelNames;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;

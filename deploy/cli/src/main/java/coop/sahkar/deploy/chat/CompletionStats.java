@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.chat;
 
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.Part;
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.proto.RouteStage;
 import java.util.Locale;
 import java.util.stream.Collectors;

@@ -1,12 +1,12 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.deploy.cli.connect.ConnectionDiagnosis;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DiskFullErrors;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.UsageErrors;

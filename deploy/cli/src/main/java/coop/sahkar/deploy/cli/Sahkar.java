@@ -1,15 +1,15 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.deploy.cli.install.Advice;
-import coop.sahkar.deploy.cli.install.DonorInstallation;
 import coop.sahkar.deploy.cli.service.ServiceCommand;
 import coop.sahkar.deploy.cli.support.BooleanConverter;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.VersionCommand;
-import coop.sahkar.deploy.terminal.WindowsProcess;
+import coop.sahkar.donor.install.DonorInstallation;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -69,7 +69,7 @@ public final class Sahkar implements Runnable {
     }
 
     /** Runs the command line and returns the exit code instead of exiting. */
-    static int run(String[] args, Map<String, String> environment) {
+    public static int run(String[] args, Map<String, String> environment) {
         Logging.setVerbosity(0);
         CommandLine command = buildCommandLine(commandsToLoad(args));
         CliExceptionHandler handler = new CliExceptionHandler();

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.terminal;
 
+import coop.sahkar.base.process.WindowsProcess;
 import java.util.List;
 import java.util.Map;
 

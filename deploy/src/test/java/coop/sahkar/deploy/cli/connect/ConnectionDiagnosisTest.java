@@ -2,10 +2,10 @@ package coop.sahkar.deploy.cli.connect;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.ClosedPorts;
 import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.cli.connect;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.deploy.cli.worker.WorkerCommand;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Credentials;

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli.doctor;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.page.PageFiles;
+import coop.sahkar.coordinator.gateway.page.PageFiles;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.util.EnumSet;

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli.model;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.capacity.ModelSize;
+import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;

@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.sun.net.httpserver.HttpServer;
-import coop.sahkar.worker.gguf.GgufLayout;
-import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.Metadata;
-import coop.sahkar.worker.gguf.MetadataBuilder;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.store.publish.ModelOrigin;
+import coop.sahkar.model.gguf.GgufLayout;
+import coop.sahkar.model.gguf.GgufWriter;
+import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.model.gguf.MetadataBuilder;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.store.publish.ModelOrigin;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.support;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.InProcessCli;
 import java.util.Map;
 import org.junit.jupiter.api.Test;

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.worker;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.donor.DrainProgressFile;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.WorkerDrain;
 import java.nio.file.Path;

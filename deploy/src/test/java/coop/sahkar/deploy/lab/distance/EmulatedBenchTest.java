@@ -3,7 +3,7 @@ package coop.sahkar.deploy.lab.distance;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.deploy.network.LinkConditions;
+import coop.sahkar.deploy.server.network.LinkConditions;
 import coop.sahkar.worker.draft.Candidate;
 import java.util.ArrayList;
 import java.util.List;

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.lab.faults;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import java.io.BufferedReader;

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.lab.faults;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.judge.Verdict;
+import coop.sahkar.deploy.server.judge.Verdict;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;

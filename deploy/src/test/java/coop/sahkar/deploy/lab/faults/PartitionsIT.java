@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.NamespaceSupport;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.GetPolicyRequest;
 import coop.sahkar.proto.v1.SetPolicyRequest;

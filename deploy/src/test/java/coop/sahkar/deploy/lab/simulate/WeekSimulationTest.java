@@ -2,7 +2,7 @@ package coop.sahkar.deploy.lab.simulate;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.capacity.PoolCapacity;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.testing.StricterInCampaign;
 import org.junit.jupiter.api.Test;
 

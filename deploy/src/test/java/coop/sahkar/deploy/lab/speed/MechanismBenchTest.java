@@ -3,10 +3,10 @@ package coop.sahkar.deploy.lab.speed;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.lab.speed.MechanismBench.Comparison;
+import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
-import coop.sahkar.worker.gguf.ModelSizes;
 import java.util.Collections;
 import org.junit.jupiter.api.Test;
 

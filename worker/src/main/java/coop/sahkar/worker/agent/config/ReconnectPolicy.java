@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.config;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.proto.Problem;
 
 /**

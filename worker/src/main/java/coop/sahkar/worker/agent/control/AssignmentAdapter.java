@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.control;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AssignedShard;
@@ -7,7 +8,6 @@ import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.worker.agent.reconcile.DesiredDraft;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.control;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
@@ -18,7 +19,6 @@ import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
-import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
 import io.grpc.ManagedChannel;

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.ShardKey;
+import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
@@ -12,8 +14,6 @@ import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.store.piece.ShardKey;
-import coop.sahkar.worker.store.piece.StoreException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;

@@ -1,12 +1,12 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.llama.WeightPlacement.Share;

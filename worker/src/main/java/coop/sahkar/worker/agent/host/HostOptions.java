@@ -1,9 +1,9 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
-import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.llama.StageOptions;
 import java.util.Optional;

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.stage.Links;
-import coop.sahkar.worker.store.piece.ShardKey;
 
 /**
  * The collaborators of a {@link ShardHost}.

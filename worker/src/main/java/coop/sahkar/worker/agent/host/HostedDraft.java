@@ -1,8 +1,8 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.worker.agent.reconcile.DesiredDraft;
 import coop.sahkar.worker.draft.DraftModel;
-import coop.sahkar.worker.store.piece.Cancellation;
 import org.jspecify.annotations.Nullable;
 
 /** A draft model and its open resources. Modified only by the shard host's thread. */

@@ -1,11 +1,11 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.draft.DraftModel;
@@ -8,7 +9,6 @@ import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;

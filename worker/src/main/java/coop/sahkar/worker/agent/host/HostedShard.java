@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.Cancellation;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
@@ -8,8 +10,6 @@ import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.stage.ImageEncoder;
-import coop.sahkar.worker.store.piece.Cancellation;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.disk.StoredFile;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
@@ -24,8 +26,6 @@ import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.store.disk.StoredFile;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.ArrayList;

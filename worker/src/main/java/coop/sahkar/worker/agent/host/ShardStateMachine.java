@@ -1,13 +1,13 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.agent.config.Backoff;
+import coop.sahkar.base.Backoff;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.worker.agent.reconcile.Action;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ObservedShard;
 import coop.sahkar.worker.agent.reconcile.Reconciler;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

@@ -1,7 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.store.piece.StoreException;
 import java.lang.ref.WeakReference;
 import java.util.HashMap;
 import java.util.Map;

@@ -1,11 +1,11 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.TensorType;
-import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;

@@ -1,11 +1,11 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.stage.HeapBudget;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;

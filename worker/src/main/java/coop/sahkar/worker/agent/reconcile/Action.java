@@ -1,6 +1,6 @@
 package coop.sahkar.worker.agent.reconcile;
 
-import coop.sahkar.worker.store.piece.ShardKey;
+import coop.sahkar.model.store.piece.ShardKey;
 
 /** A step that moves a worker's shards towards the desired state. */
 public sealed interface Action {

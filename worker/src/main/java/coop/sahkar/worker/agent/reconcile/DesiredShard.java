@@ -1,6 +1,6 @@
 package coop.sahkar.worker.agent.reconcile;
 
-import coop.sahkar.worker.store.piece.ShardKey;
+import coop.sahkar.model.store.piece.ShardKey;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 

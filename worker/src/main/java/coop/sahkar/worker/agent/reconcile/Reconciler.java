@@ -1,7 +1,7 @@
 package coop.sahkar.worker.agent.reconcile;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.ByteSizes;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.agent.reconcile;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.worker.engine.session.StageStats;
-import coop.sahkar.worker.store.piece.ShardKey;
 import org.jspecify.annotations.Nullable;
 
 /**

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.Backoff;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
@@ -22,7 +23,6 @@ import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
 import coop.sahkar.worker.agent.config.RelayMode;

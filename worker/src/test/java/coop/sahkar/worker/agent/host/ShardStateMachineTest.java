@@ -3,8 +3,9 @@ package coop.sahkar.worker.agent.host;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.base.Backoff;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Assigned;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Discard;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Drain;
@@ -30,7 +31,6 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Unregister;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Test;

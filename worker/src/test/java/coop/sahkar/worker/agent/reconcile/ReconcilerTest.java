@@ -2,8 +2,8 @@ package coop.sahkar.worker.agent.reconcile;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

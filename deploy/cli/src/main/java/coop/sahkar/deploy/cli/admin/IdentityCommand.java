@@ -1,15 +1,15 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.Identity;
-import coop.sahkar.coordinator.identity.CaBootstrap;
+import coop.sahkar.base.datafolder.CaBootstrap;
+import coop.sahkar.base.datafolder.Identity;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.IdentityClient;
 import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;

@@ -1,12 +1,12 @@
 package coop.sahkar.deploy.cli.admin;
 
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.admin.LedgerClient.LedgerSnapshot;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;

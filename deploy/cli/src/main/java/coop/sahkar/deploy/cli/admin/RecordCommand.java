@@ -1,21 +1,21 @@
 package coop.sahkar.deploy.cli.admin;
 
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import coop.sahkar.deploy.cli.support.XdgFolders;
-import coop.sahkar.deploy.record.Baselines;
-import coop.sahkar.deploy.record.EntryText;
 import coop.sahkar.governance.record.RecordPage;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.v1.GetEntriesResponse;
+import coop.sahkar.verifier.Baselines;
+import coop.sahkar.verifier.EntryText;
 import coop.sahkar.worker.agent.control.CheckpointFiles;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.admin;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.governance.record.RecordPage;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.record.Checkpoint;

@@ -1,13 +1,13 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.gateway.admin.StatusFields;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.v1.PoolStatus;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;

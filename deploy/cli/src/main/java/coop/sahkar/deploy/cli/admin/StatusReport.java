@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.capacity.ModelStates;
-import coop.sahkar.coordinator.capacity.PoolCapacity;
-import coop.sahkar.coordinator.gateway.admin.StatusFields;
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Capability;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.deploy.cli.admin.StatusReport.Row;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.ModelCoverage;

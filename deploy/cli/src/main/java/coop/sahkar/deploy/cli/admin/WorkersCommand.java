@@ -1,12 +1,12 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.coordinator.gateway.admin.StatusFields;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.v1.ExcludeWorkerRequest;
 import coop.sahkar.proto.v1.ForgetWorkerRequest;
 import coop.sahkar.proto.v1.PoolStatus;

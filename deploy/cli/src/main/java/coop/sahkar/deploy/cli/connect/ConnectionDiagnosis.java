@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.install.Advice;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;

@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.install.Advice;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import java.util.List;
 import picocli.CommandLine.Option;
 

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.support.Json;
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.tls.JoinToken;

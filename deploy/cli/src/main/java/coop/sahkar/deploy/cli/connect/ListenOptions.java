@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.Optional;

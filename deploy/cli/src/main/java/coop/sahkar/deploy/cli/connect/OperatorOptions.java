@@ -1,12 +1,11 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.datafolder.HostKey;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.XdgFolders;
-import coop.sahkar.deploy.demo.OperatorStubs;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.PeerRule;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.InvitationLink;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
-import coop.sahkar.coordinator.gateway.core.PublicAddress;
+import coop.sahkar.base.net.PublicAddress;
 import io.grpc.netty.shaded.io.netty.util.NetUtil;
 import java.net.IDN;
 import java.net.InetAddress;

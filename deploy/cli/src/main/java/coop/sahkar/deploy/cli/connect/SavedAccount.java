@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.connect;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.io.StringReader;

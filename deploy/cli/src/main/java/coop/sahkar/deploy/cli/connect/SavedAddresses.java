@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.cli.connect;
 
-import coop.sahkar.coordinator.common.AtomicFiles;
-import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Endpoint;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
 import java.io.IOException;
 import java.io.Reader;
 import java.nio.charset.StandardCharsets;

@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.cli.connect;
 
-import coop.sahkar.coordinator.common.AtomicFiles;
-import coop.sahkar.coordinator.gateway.core.PublicAddress;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
+import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

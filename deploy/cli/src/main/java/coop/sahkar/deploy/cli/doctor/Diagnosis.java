@@ -1,11 +1,11 @@
 package coop.sahkar.deploy.cli.doctor;
 
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.deploy.cli.admin.StatusReport;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.Endpoint;
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;

@@ -1,11 +1,11 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.coordinator.BackupFiles;
-import coop.sahkar.coordinator.Identity;
+import coop.sahkar.base.datafolder.BackupFiles;
+import coop.sahkar.base.datafolder.Identity;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
-import coop.sahkar.deploy.cli.model.StoredCopy;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerIdentity;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.coordinator.gateway.core.PublicAddress;
+import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.proto.tls.PublicTrust;
 import io.grpc.netty.shaded.io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import java.io.IOException;

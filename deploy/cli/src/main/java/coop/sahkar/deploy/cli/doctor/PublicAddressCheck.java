@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.coordinator.common.AddressScope;
-import coop.sahkar.coordinator.gateway.core.PublicAddress;
+import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.proto.tls.Hosts;

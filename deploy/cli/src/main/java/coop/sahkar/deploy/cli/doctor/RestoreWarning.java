@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.cli.doctor;
 
+import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.proto.v1.RestoreStatus;
 import java.io.IOException;

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.coordinator.common.FileTrees;
-import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.base.files.FileTrees;
+import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.agent.config.Machine;

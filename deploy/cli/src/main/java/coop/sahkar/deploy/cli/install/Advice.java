@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.install;
 
+import coop.sahkar.donor.install.DonorInstallation;
+
 /**
  * Every text of a donor's commands that names a command of the full distribution, with its
  * replacement for a {@link DonorInstallation}.

@@ -1,13 +1,15 @@
 package coop.sahkar.deploy.cli.install;
 
-import coop.sahkar.coordinator.common.ArchiveDownloader;
-import coop.sahkar.coordinator.common.LlamaArchive;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
-import coop.sahkar.deploy.cli.support.SahkarHome;
+import coop.sahkar.base.LlamaArchive;
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.http.ArchiveDownloader;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.donor.install.GpuDrivers;
+import coop.sahkar.donor.install.LlamaInstaller;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.worker.llama.BundledRelease;

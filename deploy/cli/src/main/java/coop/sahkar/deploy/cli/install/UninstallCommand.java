@@ -1,8 +1,9 @@
 package coop.sahkar.deploy.cli.install;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.donor.install.DonorInstallation;
 import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;

@@ -1,8 +1,9 @@
 package coop.sahkar.deploy.cli.install;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.donor.install.DonorInstallation;
 import coop.sahkar.proto.tls.DownloadSignature;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.NodeFolder;

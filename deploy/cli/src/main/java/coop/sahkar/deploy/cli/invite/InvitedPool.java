@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.cli.invite;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.tls.InvitationLink;
 import java.security.cert.X509Certificate;
 import java.util.Collections;

@@ -1,5 +1,8 @@
 package coop.sahkar.deploy.cli.invite;
 
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
@@ -8,10 +11,7 @@ import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.member.DeviceEnrolment;
 import coop.sahkar.deploy.cli.member.DeviceKey;
 import coop.sahkar.deploy.cli.member.KeySeed;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;

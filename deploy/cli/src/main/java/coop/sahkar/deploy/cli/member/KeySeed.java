@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.member;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.Sha256;

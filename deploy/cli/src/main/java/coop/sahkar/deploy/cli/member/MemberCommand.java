@@ -1,7 +1,9 @@
 package coop.sahkar.deploy.cli.member;
 
-import coop.sahkar.coordinator.accounts.ApiKeyFormat;
-import coop.sahkar.coordinator.common.QrRows;
+import coop.sahkar.base.ApiKeyFormat;
+import coop.sahkar.base.QrRows;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
@@ -9,8 +11,6 @@ import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.member.DeviceEnrolment.SignedIn;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.member;
 
+import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import java.util.ArrayList;
 import java.util.List;
 

@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.member;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.record.Merkle;
 import coop.sahkar.proto.v1.ProposalMessage;

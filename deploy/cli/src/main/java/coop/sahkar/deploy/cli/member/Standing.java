@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.member;
 
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
-import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Statement;
 import java.util.List;

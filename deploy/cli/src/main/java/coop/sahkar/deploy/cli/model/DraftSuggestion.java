@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.worker.store.ModelsClient;
-import coop.sahkar.worker.store.piece.StoreException;
+import coop.sahkar.model.store.ModelsClient;
+import coop.sahkar.model.store.piece.StoreException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;

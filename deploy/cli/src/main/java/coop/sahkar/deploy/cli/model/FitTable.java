@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.model;
 
-import coop.sahkar.coordinator.capacity.Candidate;
-import coop.sahkar.coordinator.capacity.Fit;
-import coop.sahkar.coordinator.capacity.PoolCapacity;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.Fit;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.List;

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.model;
 
-import coop.sahkar.coordinator.capacity.ModelStates;
-import coop.sahkar.deploy.terminal.HumanFormat;
+import coop.sahkar.base.HumanFormat;
+import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;

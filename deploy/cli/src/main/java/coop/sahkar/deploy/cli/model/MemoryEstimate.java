@@ -1,20 +1,20 @@
 package coop.sahkar.deploy.cli.model;
 
-import coop.sahkar.coordinator.capacity.Candidate;
-import coop.sahkar.coordinator.capacity.ModelCard;
-import coop.sahkar.coordinator.capacity.ModelSize;
-import coop.sahkar.coordinator.capacity.PoolCapacity;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.ModelCard;
+import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.GgufModel;
+import coop.sahkar.model.gguf.GgufTensor;
+import coop.sahkar.model.gguf.ManifestBuilder;
+import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.model.gguf.ModelSizes;
+import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.PoolStatus;
-import coop.sahkar.worker.gguf.GgufException;
-import coop.sahkar.worker.gguf.GgufModel;
-import coop.sahkar.worker.gguf.GgufTensor;
-import coop.sahkar.worker.gguf.ManifestBuilder;
-import coop.sahkar.worker.gguf.Metadata;
-import coop.sahkar.worker.gguf.ModelSizes;
-import coop.sahkar.worker.store.publish.ModelOrigin;
 import java.nio.ByteBuffer;
 
 /**

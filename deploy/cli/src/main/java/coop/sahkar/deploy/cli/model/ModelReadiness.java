@@ -1,12 +1,12 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
-import coop.sahkar.coordinator.capacity.ModelStates;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;

@@ -1,16 +1,16 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.model.folder.OllamaStore;
+import coop.sahkar.model.gguf.Projector;
+import coop.sahkar.model.gguf.Sidecars;
+import coop.sahkar.model.hub.HubModel;
+import coop.sahkar.model.hub.WebClient;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.model.store.publish.LocalModel;
+import coop.sahkar.model.store.publish.ModelOrigin;
+import coop.sahkar.model.store.publish.ModelWithProjector;
+import coop.sahkar.model.store.publish.RemoteModel;
 import coop.sahkar.proto.ByteSizes;
-import coop.sahkar.worker.folder.OllamaStore;
-import coop.sahkar.worker.gguf.Projector;
-import coop.sahkar.worker.gguf.Sidecars;
-import coop.sahkar.worker.hub.HubModel;
-import coop.sahkar.worker.store.piece.StoreException;
-import coop.sahkar.worker.store.publish.LocalModel;
-import coop.sahkar.worker.store.publish.ModelOrigin;
-import coop.sahkar.worker.store.publish.ModelWithProjector;
-import coop.sahkar.worker.store.publish.RemoteModel;
-import coop.sahkar.worker.web.WebClient;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.prompt;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.chat.ChatLoop;
@@ -9,8 +11,6 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.model.ModelOption;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.StdinPrompt;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.StandardStreams;

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.prompt;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
@@ -8,7 +9,6 @@ import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.model.ModelOption;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.StdinPrompt;
 import coop.sahkar.deploy.cli.support.Subcommand;

@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.prompt;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.catalog.Catalog;
@@ -13,8 +15,6 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.model.HubModelResolver;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli.prompt;
 
-import coop.sahkar.deploy.cli.support.XdgFolders;
+import coop.sahkar.base.process.XdgFolders;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

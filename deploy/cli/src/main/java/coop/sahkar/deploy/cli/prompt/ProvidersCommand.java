@@ -1,11 +1,11 @@
 package coop.sahkar.deploy.cli.prompt;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.catalog.Catalog;
 import coop.sahkar.client.catalog.Fact;
 import coop.sahkar.client.catalog.FreeProvider;
 import coop.sahkar.client.provider.Provider;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.prompt;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.GenerationOptions;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import java.time.Duration;
 import java.util.List;

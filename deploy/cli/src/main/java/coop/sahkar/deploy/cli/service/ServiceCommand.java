@@ -1,15 +1,19 @@
 package coop.sahkar.deploy.cli.service;
 
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.base.process.WindowsProcess;
+import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.deploy.cli.install.Advice;
-import coop.sahkar.deploy.cli.install.DonorInstallation;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.FileErrors;
-import coop.sahkar.deploy.cli.support.SahkarHome;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import coop.sahkar.deploy.cli.support.XdgFolders;
-import coop.sahkar.deploy.donor.Programs;
-import coop.sahkar.deploy.terminal.WindowsProcess;
+import coop.sahkar.donor.Programs;
+import coop.sahkar.donor.install.DonorInstallation;
+import coop.sahkar.donor.service.LaunchAgent;
+import coop.sahkar.donor.service.ServiceManager;
+import coop.sahkar.donor.service.Systemd;
+import coop.sahkar.donor.service.WindowsStartup;
 import coop.sahkar.worker.agent.WorkerDrain;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

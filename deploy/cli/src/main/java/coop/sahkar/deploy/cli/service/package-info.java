@@ -1,4 +1,4 @@
-/** Runs a worker or a coordinator under the system's service manager. */
+/** The command that installs a worker or a coordinator as a service. */
 @NullMarked
 package coop.sahkar.deploy.cli.service;
 

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.process.XdgFolders;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;

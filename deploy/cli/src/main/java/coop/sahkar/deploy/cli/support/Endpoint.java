@@ -1,7 +1,9 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.net.PortProbe;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
-import coop.sahkar.coordinator.common.PortProbe;
 import java.io.IOException;
 import java.net.DatagramSocket;
 import java.net.InetAddress;

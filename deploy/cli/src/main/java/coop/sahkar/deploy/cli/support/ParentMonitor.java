@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.process.ExitCode;
 import java.io.IOException;
 import org.jline.utils.Signals;
 

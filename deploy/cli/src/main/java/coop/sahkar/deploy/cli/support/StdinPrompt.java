@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.proto.Limits;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

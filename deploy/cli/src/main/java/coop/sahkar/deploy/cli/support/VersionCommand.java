@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.proto.Limits;
 import java.util.List;
 import java.util.Optional;

@@ -1,13 +1,15 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.DataOptions;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.donor.DrainProgressFile;
+import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
 import java.nio.file.Path;

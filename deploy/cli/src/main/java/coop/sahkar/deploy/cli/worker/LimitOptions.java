@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli.worker;
 
-import coop.sahkar.deploy.donor.Controls;
-import coop.sahkar.deploy.donor.Limit;
+import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.Limit;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Model.CommandSpec;

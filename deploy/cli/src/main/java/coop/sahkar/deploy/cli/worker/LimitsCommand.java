@@ -1,12 +1,13 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.DataOptions;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import coop.sahkar.deploy.donor.Controls;
-import coop.sahkar.deploy.donor.Limit;
-import coop.sahkar.deploy.donor.page.WorkerPage;
+import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.Limit;
+import coop.sahkar.donor.WorkerFolder;
+import coop.sahkar.donor.page.WorkerPage;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.stream.Collectors;

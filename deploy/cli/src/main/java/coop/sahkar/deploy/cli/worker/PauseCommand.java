@@ -1,12 +1,13 @@
 package coop.sahkar.deploy.cli.worker;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.DataOptions;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import coop.sahkar.deploy.donor.Controls;
-import coop.sahkar.deploy.donor.Durations;
-import coop.sahkar.deploy.donor.WorkerState;
+import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.Durations;
+import coop.sahkar.donor.WorkerFolder;
+import coop.sahkar.donor.WorkerState;
 import java.time.Instant;
 import java.util.List;
 import picocli.CommandLine.Command;

@@ -1,11 +1,12 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
-import coop.sahkar.deploy.cli.support.CommandFailure;
 import coop.sahkar.deploy.cli.support.Endpoint;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.donor.Controls;
-import coop.sahkar.deploy.donor.Supervisor;
+import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.Supervisor;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -18,7 +19,6 @@ import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.host.WorkerCache;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;

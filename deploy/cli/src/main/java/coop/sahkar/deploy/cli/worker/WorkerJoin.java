@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeName;

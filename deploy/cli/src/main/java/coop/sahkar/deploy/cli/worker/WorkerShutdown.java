@@ -1,10 +1,11 @@
 package coop.sahkar.deploy.cli.worker;
 
-import coop.sahkar.deploy.terminal.HumanFormat;
-import coop.sahkar.deploy.terminal.WindowsProcess;
+import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.process.WindowsProcess;
+import coop.sahkar.donor.DrainProgressFile;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.worker.agent.WorkerDrain;
 import coop.sahkar.worker.agent.WorkerNode;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;

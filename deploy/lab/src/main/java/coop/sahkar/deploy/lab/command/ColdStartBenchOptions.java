@@ -1,16 +1,16 @@
 package coop.sahkar.deploy.lab.command;
 
-import coop.sahkar.coordinator.capacity.ModelSize;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
-import coop.sahkar.deploy.cli.support.SahkarHome;
-import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.demo.DemoPool;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.speed.ColdStartBench;
 import coop.sahkar.deploy.lab.speed.LlamaServer;
+import coop.sahkar.deploy.server.demo.DemoException;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.model.capacity.ModelSize;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

@@ -1,16 +1,16 @@
 package coop.sahkar.deploy.lab.command;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.deploy.cli.model.ModelFile;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.ResourceScope;
-import coop.sahkar.deploy.cli.support.SahkarHome;
-import coop.sahkar.deploy.demo.DemoDraftModel;
-import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.speed.DraftBench;
+import coop.sahkar.deploy.server.demo.DemoDraftModel;
+import coop.sahkar.deploy.server.demo.DemoException;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Policy;
 import java.nio.file.Path;

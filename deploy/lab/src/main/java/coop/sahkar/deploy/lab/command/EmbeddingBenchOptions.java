@@ -1,15 +1,15 @@
 package coop.sahkar.deploy.lab.command;
 
-import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.datafolder.HostKey;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.deploy.cli.support.ResourceScope;
-import coop.sahkar.deploy.cli.support.SahkarHome;
-import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.speed.EmbeddingBench;
 import coop.sahkar.deploy.lab.speed.LlamaServer;
+import coop.sahkar.deploy.server.demo.DemoException;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Policy;
 import java.io.IOException;

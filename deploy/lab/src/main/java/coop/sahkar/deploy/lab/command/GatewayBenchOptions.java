@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.lab.command;
 
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.lab.load.GatewayBench;
 import coop.sahkar.deploy.lab.load.GatewayReport;
 import coop.sahkar.proto.time.Time;

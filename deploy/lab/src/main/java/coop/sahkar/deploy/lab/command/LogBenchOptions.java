@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.lab.command;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.load.LogBench;
 import coop.sahkar.deploy.lab.load.LogReport;

@@ -1,17 +1,17 @@
 package coop.sahkar.deploy.lab.command;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.ResourceScope;
-import coop.sahkar.deploy.cli.support.SahkarHome;
-import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
 import coop.sahkar.deploy.lab.speed.SharedPrefixBench;
 import coop.sahkar.deploy.lab.speed.SharedPrefixBench.Result;
+import coop.sahkar.deploy.server.demo.DemoException;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;

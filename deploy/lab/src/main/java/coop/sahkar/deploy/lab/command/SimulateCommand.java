@@ -1,14 +1,14 @@
 package coop.sahkar.deploy.lab.command;
 
-import coop.sahkar.coordinator.capacity.PoolCapacity;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.lab.simulate.Scenario;
 import coop.sahkar.deploy.lab.simulate.Simulation;
 import coop.sahkar.deploy.lab.simulate.SimulationFailure;
 import coop.sahkar.deploy.lab.simulate.SimulationReport;
 import coop.sahkar.deploy.lab.simulate.WeekSimulation;
+import coop.sahkar.model.capacity.PoolCapacity;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;

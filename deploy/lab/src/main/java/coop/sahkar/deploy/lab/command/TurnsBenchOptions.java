@@ -1,13 +1,13 @@
 package coop.sahkar.deploy.lab.command;
 
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
-import coop.sahkar.deploy.cli.support.CommandFailure;
-import coop.sahkar.deploy.cli.support.ExitCode;
 import coop.sahkar.deploy.cli.support.ResourceScope;
-import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
+import coop.sahkar.deploy.server.demo.DemoException;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.governance.Policy;
 import java.io.IOException;
 import java.util.List;

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.lab.distance;
 
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.common.EventScheduler;
-import coop.sahkar.deploy.network.LinkConditions;
+import coop.sahkar.deploy.server.network.LinkConditions;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;

@@ -1,19 +1,19 @@
 package coop.sahkar.deploy.lab.distance;
 
 import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.worker.draft.Candidate;
-import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.prompt.ChatTemplate;
+import coop.sahkar.worker.prompt.ChatTemplates;
 import coop.sahkar.worker.prompt.ChatTurn;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.TokenSampler;
 import coop.sahkar.worker.stage.Vocabulary;
-import coop.sahkar.worker.store.publish.ChatTemplates;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;

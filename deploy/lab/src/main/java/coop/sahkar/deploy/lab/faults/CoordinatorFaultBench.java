@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.lab.faults;
 
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.deploy.judge.CompletionVerifier;
-import coop.sahkar.deploy.judge.VerdictSummary;
 import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.server.judge.CompletionVerifier;
+import coop.sahkar.deploy.server.judge.VerdictSummary;
 import coop.sahkar.proto.v1.GroupReply;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.lab.faults;
 
-import coop.sahkar.deploy.judge.Verdict;
-import coop.sahkar.deploy.judge.VerdictSummary;
+import coop.sahkar.deploy.server.judge.Verdict;
+import coop.sahkar.deploy.server.judge.VerdictSummary;
 import coop.sahkar.deploy.terminal.Quantiles;
 import coop.sahkar.deploy.terminal.Table;
 import java.util.ArrayList;

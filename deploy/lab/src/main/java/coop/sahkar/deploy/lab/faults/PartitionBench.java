@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.lab.faults;
 
 import coop.sahkar.deploy.lab.common.BenchException;
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.CreateKeyRequest;
 import coop.sahkar.proto.v1.GetPolicyRequest;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.lab.faults;
 
-import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import java.io.IOException;
 import java.util.List;
 import java.util.random.RandomGenerator;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.lab.faults;
 
-import coop.sahkar.deploy.demo.DemoPool;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ShardReport;

@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.lab.load;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.datafolder.DefaultGroup;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.ManifestReader;
-import coop.sahkar.coordinator.raft.DefaultGroup;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.AssignedShard;

@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.lab.load;
 
+import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.LastKnownMembership;
-import coop.sahkar.coordinator.common.AtomicFiles;
-import coop.sahkar.coordinator.common.FileTrees;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.deploy.lab.common.EventScheduler;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;

@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.deploy.donor.Schedule;
+import coop.sahkar.donor.Schedule;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.LinkedHashMap;

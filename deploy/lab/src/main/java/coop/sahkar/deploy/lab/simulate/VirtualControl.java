@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Problem;
-import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -15,7 +16,6 @@ import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Close;
 import coop.sahkar.worker.stage.StageMessage.Failed;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;

@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.engine.session.StageStats;
-import coop.sahkar.worker.store.piece.ShardKey;
 import org.jspecify.annotations.Nullable;
 
 /** The simulated resources of a shard. */

@@ -1,9 +1,10 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
-import coop.sahkar.worker.agent.config.Backoff;
 import coop.sahkar.worker.agent.host.ShardStateMachine;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
@@ -12,7 +13,6 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.boundarylog.SimulatedDisk;
-import coop.sahkar.worker.store.piece.ShardKey;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;

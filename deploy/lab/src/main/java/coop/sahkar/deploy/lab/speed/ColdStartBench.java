@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.lab.speed;
 
 import coop.sahkar.deploy.cli.support.Json;
-import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.common.Medians;
+import coop.sahkar.deploy.server.demo.DemoPool;
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.net.URI;

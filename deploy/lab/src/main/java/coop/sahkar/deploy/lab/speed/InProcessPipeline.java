@@ -2,17 +2,17 @@ package coop.sahkar.deploy.lab.speed;
 
 import static java.util.Objects.requireNonNull;
 
+import coop.sahkar.model.gguf.DefaultName;
+import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufTensor;
+import coop.sahkar.model.gguf.GgufWriter;
+import coop.sahkar.model.gguf.ManifestBuilder;
+import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.ShardPlan;
+import coop.sahkar.model.gguf.ShardTensor;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.gguf.DefaultName;
-import coop.sahkar.worker.gguf.GgufException;
-import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufTensor;
-import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.ManifestBuilder;
-import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.ProgressListener;
-import coop.sahkar.worker.gguf.ShardPlan;
-import coop.sahkar.worker.gguf.ShardTensor;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.StageOptions;
 import java.io.IOException;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.lab.speed;
 
-import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.lab.common.BenchException;
-import coop.sahkar.deploy.network.LatencyProxy;
+import coop.sahkar.deploy.server.demo.DemoPool;
+import coop.sahkar.deploy.server.network.LatencyProxy;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;

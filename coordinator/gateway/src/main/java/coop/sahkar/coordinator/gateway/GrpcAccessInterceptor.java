@@ -1,0 +1,204 @@
+package coop.sahkar.coordinator.gateway;
+
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.gateway.access.AccessTable;
+import coop.sahkar.coordinator.gateway.access.Denial;
+import coop.sahkar.coordinator.gateway.access.Operation;
+import coop.sahkar.coordinator.gateway.access.ReasonRule;
+import coop.sahkar.coordinator.gateway.access.Requester;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.tls.NodeName;
+import coop.sahkar.proto.tls.NodeTls;
+import coop.sahkar.proto.tls.PeerGate;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.v1.CountTokensReply;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.PoolStatus;
+import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor.PrototypeMarshaller;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
+import io.grpc.Status;
+import io.grpc.stub.ServerCalls;
+import java.net.URLDecoder;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Enforces the {@link AccessTable} on gRPC calls, and redacts the responses to visitors. It checks
+ * every call, so revoking a certificate also affects existing connections.
+ */
+final class GrpcAccessInterceptor implements ServerInterceptor {
+    private final Requesters requesters;
+    private final GatewayPool pool;
+    private final AccountService accounts;
+    private final GrpcRedactor redactor;
+    private final Runnable onRefusedPeer;
+
+    GrpcAccessInterceptor(Requesters requesters, Runnable onRefusedPeer) {
+        this.requesters = requesters;
+        this.pool = requesters.pool();
+        this.accounts = pool.accessControl().accounts();
+        this.redactor = new GrpcRedactor(pool, requesters.policy().names());
+        this.onRefusedPeer = onRefusedPeer;
+    }
+
+    @Override
+    public <Q, A> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, A> call, Metadata headers, ServerCallHandler<Q, A> next) {
+        Operation operation =
+                AccessTable.forGrpcMethod(call.getMethodDescriptor().getFullMethodName())
+                        .orElse(null);
+        if (operation == null) {
+            return close(
+                    call, Status.UNIMPLEMENTED.withDescription("this method has no access rule"));
+        }
+        ServiceRequestContext context = ServiceRequestContext.current();
+        PeerRule nodes = operation.permission().nodes();
+        if (nodes != null) {
+            NodeName peer = NodeTls.peer(context.sslSession()).orElse(null);
+            Status refusal = checkNode(context, peer, nodes);
+            if (refusal == null) {
+                refusal = operation.checkFeatureLevel(accounts).map(this::status).orElse(null);
+            }
+            if (refusal != null) {
+                return close(call, refusal);
+            }
+            Callers.setVisibility(context, PageVisibility.NAMES);
+            return PeerGate.startCall(peer, call, headers, next);
+        }
+        Requester requester = requesters.identifyGrpc(context);
+        Optional<Denial> denial = operation.check(requester, accounts);
+        if (denial.isPresent()) {
+            return refuse(call, headers, denial.get());
+        }
+        if (operation.reason() != ReasonRule.NONE) {
+            String reason = context.request().headers().get(Wire.REASON_HEADER, "");
+            try {
+                Callers.setReason(context, URLDecoder.decode(reason, StandardCharsets.UTF_8));
+            } catch (IllegalArgumentException malformed) {
+                return close(call, Status.INVALID_ARGUMENT.withDescription(malformed.getMessage()));
+            }
+        }
+        return next.startCall(redacted(call, requester), headers);
+    }
+
+    /**
+     * A pool without TLS cannot authenticate nodes and relies on its port being private, which a
+     * proxy would undo.
+     *
+     * @return null if the call may proceed
+     */
+    private @Nullable Status checkNode(
+            ServiceRequestContext context, @Nullable NodeName peer, PeerRule rule) {
+        NodeTls tls = pool.transport().tls().orElse(null);
+        if (tls == null) {
+            return ForwardedRequests.isForwarded(context)
+                    ? Status.PERMISSION_DENIED.withDescription(
+                            "a proxy is in the way, and a pool without TLS accepts this call only directly: connect to the coordinator's own port")
+                    : null;
+        }
+        Status refusal = PeerGate.authorize(tls, peer, rule);
+        if (refusal != null) {
+            onRefusedPeer.run();
+        }
+        return refusal;
+    }
+
+    /** The generation services report a bad key as a message, like every other problem. */
+    @SuppressWarnings("unchecked") // the reply has the prototype's type
+    private <Q, A> ServerCall.Listener<Q> refuse(
+            ServerCall<Q, A> call, Metadata headers, Denial denial) {
+        if (denial instanceof Denial.Unauthenticated(Problem problem)
+                && call.getMethodDescriptor().getResponseMarshaller()
+                        instanceof PrototypeMarshaller<A> marshaller) {
+            Object reply =
+                    switch (marshaller.getMessagePrototype()) {
+                        case GenerationEvent _ -> Problems.failedEvent(problem, "");
+                        case CountTokensReply _ -> GenerationService.countFailure(problem);
+                        case null, default -> null;
+                    };
+            if (reply != null) {
+                return ServerCalls.<Q, A>asyncServerStreamingCall(
+                                (_, out) -> {
+                                    out.onNext((A) reply);
+                                    out.onCompleted();
+                                })
+                        .startCall(call, headers);
+            }
+        }
+        return close(call, status(denial));
+    }
+
+    private Status status(Denial denial) {
+        return switch (denial) {
+            case Denial.Unauthenticated(Problem problem) ->
+                    (problem.kind() == Problem.Kind.UNAUTHORIZED
+                                    ? Status.UNAUTHENTICATED
+                                    : Status.UNAVAILABLE)
+                            .withDescription(problem.message());
+            case Denial.Forbidden(String message, var _) ->
+                    Status.PERMISSION_DENIED.withDescription(message);
+            case Denial.Unsupported(String message) ->
+                    Status.INVALID_ARGUMENT.withDescription(message);
+        };
+    }
+
+    private static <Q, A> ServerCall.Listener<Q> close(ServerCall<Q, A> call, Status status) {
+        call.close(status, new Metadata());
+        return new ServerCall.Listener<>() {};
+    }
+
+    private <Q, A> ServerCall<Q, A> redacted(ServerCall<Q, A> call, Requester requester) {
+        return new SimpleForwardingServerCall<>(call) {
+            @Override
+            @SuppressWarnings("unchecked") // redaction preserves the type
+            public void sendMessage(A message) {
+                if (message instanceof PoolStatus status) {
+                    super.sendMessage((A) visibleStatus(status, requester));
+                } else if (requester.visibility() == PageVisibility.NAMES) {
+                    super.sendMessage(message);
+                } else {
+                    super.sendMessage((A) redactor.redact(message));
+                }
+            }
+        };
+    }
+
+    private PoolStatus visibleStatus(PoolStatus status, Requester requester) {
+        PublicAddress address = requesters.options().publicAddress();
+        PageVisibility level = requester.visibility();
+        PoolStatus.Builder visible =
+                switch (level) {
+                    case NAMES ->
+                            status.toBuilder()
+                                    .addAllGateways(
+                                            address == null ? List.of() : pool.coordinators());
+                    case POOL -> redactor.names().redact(status).toBuilder();
+                    case NOTHING ->
+                            PoolStatus.newBuilder()
+                                    .setCoordinatorId(status.getCoordinatorId())
+                                    .setLeaderId(status.getLeaderId())
+                                    .setSoftware(status.getSoftware())
+                                    .setUnixMillis(status.getUnixMillis());
+                };
+        if (level == PageVisibility.NOTHING && requester.directPlaintext()) {
+            // A publisher has no credentials either, and waits until its model is served.
+            visible.addAllModels(redactor.names().redact(status).getModelsList());
+        }
+        return visible.setAnonymized(level != PageVisibility.NAMES)
+                .setPublicAddress(address == null ? "" : address.endpoint())
+                .build();
+    }
+}

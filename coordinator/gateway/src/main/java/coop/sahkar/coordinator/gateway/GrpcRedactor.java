@@ -1,0 +1,56 @@
+package coop.sahkar.coordinator.gateway;
+
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
+import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.ListModelsReply;
+import coop.sahkar.proto.v1.RouteStageMessage;
+import java.util.List;
+
+/** Removes worker names and addresses from the gRPC responses of visitors. */
+record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
+
+    /** Returns a message of the same type. */
+    Object redact(Object message) {
+        return switch (message) {
+            case GenerationEvent event when !event.hasDelta() -> redactEvent(event.toBuilder());
+            case ListModelsReply reply ->
+                    reply.toBuilder()
+                            .clearModels()
+                            .addAllModels(
+                                    reply.getModelsList().stream().map(names::redact).toList())
+                            .build();
+            default -> message;
+        };
+    }
+
+    private GenerationEvent redactEvent(GenerationEvent.Builder event) {
+        if (event.hasStarted()) {
+            var started = event.getStartedBuilder();
+            redactRoute(started.getRouteBuilderList());
+            if (started.hasResume()) {
+                started.setResume(HiddenRoutes.hide(pool, started.getResume()));
+            }
+        } else if (event.hasRerouted()) {
+            var rerouted = event.getReroutedBuilder().clearTicket();
+            redactRoute(rerouted.getRouteBuilderList());
+            if (rerouted.hasResume()) {
+                rerouted.setResume(HiddenRoutes.hide(pool, rerouted.getResume()));
+            }
+        } else if (event.hasFailed()) {
+            var failed = event.getFailedBuilder();
+
+            if (!failed.getWorkerId().isEmpty()) {
+                failed.setWorkerId(names.pseudonym(failed.getWorkerId()));
+            }
+        }
+        return event.build();
+    }
+
+    private void redactRoute(List<RouteStageMessage.Builder> route) {
+        route.forEach(stage ->
+                stage.setWorkerId(names.pseudonym(stage.getWorkerId()))
+                        .setEndpoint(HiddenRoutes.ENDPOINT));
+    }
+}

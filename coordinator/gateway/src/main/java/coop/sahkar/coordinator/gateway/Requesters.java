@@ -1,0 +1,92 @@
+package coop.sahkar.coordinator.gateway;
+
+import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator.Result;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.access.Requester;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.proto.tls.NodeTls;
+import io.netty.util.NetUtil;
+import java.net.InetAddress;
+
+/**
+ * Identifies the sender of a request for the interceptors, and stores its caller and visibility in
+ * the request context ({@link Callers}).
+ */
+record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy policy) {
+
+    /** Over HTTP, only an API key shows more than visitors see. */
+    Requester identifyHttp(ServiceRequestContext context) {
+        return identify(context, false);
+    }
+
+    /**
+     * Over gRPC, nodes see everything too. A pool without TLS has no certificates; there, callers
+     * on the machine of this coordinator or of a worker count as nodes, unless visitors see
+     * nothing.
+     */
+    Requester identifyGrpc(ServiceRequestContext context) {
+        return identify(context, true);
+    }
+
+    private Requester identify(ServiceRequestContext context, boolean nodesSeeNames) {
+        Result authentication = Callers.authenticate(pool.accessControl().authenticator(), context);
+        if (options.publicAddress() == null
+                && LocalRequests.isLocal(
+                        context.remoteAddress().getAddress(),
+                        context.request().headers(),
+                        options.trustedProxies())) {
+            Callers.markAsLocal(context);
+        }
+        PageVisibility visibility =
+                authentication instanceof Result.Accepted(Caller caller)
+                        ? policy.visibility(caller)
+                        : policy.visitorVisibility();
+        boolean hasCertificate = hasCertificate(context);
+        boolean direct = isDirectPlaintext(context);
+        if (nodesSeeNames
+                && (hasCertificate
+                        || (direct
+                                && visibility == PageVisibility.POOL
+                                && isOnNodeMachine(context)))) {
+            visibility = PageVisibility.NAMES;
+            Callers.markAsNode(context);
+        }
+        Callers.setVisibility(context, visibility);
+        return new Requester(
+                authentication,
+                visibility,
+                hasCertificate,
+                direct,
+                options.publicAddress() != null);
+    }
+
+    private boolean hasCertificate(ServiceRequestContext context) {
+        return NodeTls.peer(context.sslSession())
+                .flatMap(peer ->
+                        pool.transport().tls().filter(tls -> !tls.revocations().revoked(peer)))
+                .isPresent();
+    }
+
+    private boolean isDirectPlaintext(ServiceRequestContext context) {
+        return options.publicAddress() == null
+                && pool.transport().tls().isEmpty()
+                && !context.request().headers().contains(HttpHeaderNames.X_FORWARDED_FOR);
+    }
+
+    private boolean isOnNodeMachine(ServiceRequestContext context) {
+        InetAddress peer = context.remoteAddress().getAddress();
+        return peer.isLoopbackAddress()
+                || peer.equals(context.localAddress().getAddress())
+                || pool.accessControl().accounts().localState().workers().values().stream()
+                        .map(worker ->
+                                worker.endpoint().substring(0, worker.endpoint().lastIndexOf(':')))
+                        .anyMatch(host ->
+                                peer.equals(NetUtil.createInetAddressFromIpAddressString(host)));
+    }
+}

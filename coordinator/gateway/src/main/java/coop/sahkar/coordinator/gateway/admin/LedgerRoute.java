@@ -1,0 +1,135 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.control.LedgerPages;
+import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.governance.ledger.AccountName;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.LedgerAccount;
+import coop.sahkar.proto.v1.LedgerAmount;
+import coop.sahkar.proto.v1.LedgerHead;
+import coop.sahkar.proto.v1.LedgerPart;
+import coop.sahkar.proto.v1.LedgerPosting;
+import coop.sahkar.proto.v1.LedgerRequest;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.function.UnaryOperator;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * {@code GET /v1/ledger}: what each account has earned and spent, or the details of one account.
+ */
+public final class LedgerRoute {
+    public static final String PATH = "/v1/ledger";
+
+    private final AccountService accounts;
+    private final VisibilityPolicy visibilityRules;
+
+    public LedgerRoute(AccountService accounts, VisibilityPolicy visibilityRules) {
+        this.accounts = accounts;
+        this.visibilityRules = visibilityRules;
+    }
+
+    public HttpService service() {
+        return new AdminEndpoint(Map.of(HttpMethod.GET, this::read));
+    }
+
+    private HttpResponse read(AdminRequest request) {
+        PageVisibility visibility = visibilityRules.visibility(request.context());
+        String account = request.context().queryParam("account");
+        if (account != null && visibility != PageVisibility.NAMES) {
+            return OpenAiErrors.response(
+                    Problem.of(
+                            Problem.Kind.UNAUTHORIZED,
+                            "The ledger is open to callers with an API key only."));
+        }
+        if (account != null && !AccountName.isValid(account)) {
+            throw new InvalidRequestException("account", "Invalid ledger account name.");
+        }
+        PageRequest page = PageRequest.parse(request.context());
+        boolean earnersOnly = "true".equals(request.context().queryParam("givers"));
+        LedgerPart.Builder ledger = LedgerPart.newBuilder();
+        new LedgerPages(
+                        accounts.localState(),
+                        LedgerRequest.newBuilder()
+                                .setAccount(account == null ? "" : account)
+                                .setPostings(account != null)
+                                .build())
+                .forEach(ledger::mergeFrom);
+        return Json.response(
+                200, json(ledger, earnersOnly, page, name -> displayName(name, visibility)));
+    }
+
+    /**
+     * Returns an account's name as shown at the given visibility; names of workers and people may
+     * be hidden.
+     */
+    private String displayName(String account, PageVisibility visibility) {
+        if (account.startsWith(AccountName.WORKER_PREFIX)) {
+            String worker = account.substring(AccountName.WORKER_PREFIX.length());
+            return AccountName.WORKER_PREFIX
+                    + visibilityRules.names().displayName(worker, visibility);
+        }
+        return account.equals(AccountName.COMMONS)
+                ? account
+                : visibilityRules.names().displayName(account, visibility);
+    }
+
+    private ObjectNode json(
+            LedgerPart.Builder ledger,
+            boolean earnersOnly,
+            PageRequest page,
+            UnaryOperator<String> names) {
+        ObjectNode json = Json.object().put("object", "ledger");
+        LedgerHead head = ledger.getHead();
+        json.put("at", head.getAtMillis() / 1_000);
+        json.put("sum_micros", head.getSumMicros());
+        json.put("earned_micros", head.getEarnedMicros());
+        String search = page.search().toLowerCase(Locale.ROOT);
+        List<ObjectNode> found =
+                ledger.getAccountsList().stream()
+                        .filter(entry -> !earnersOnly || entry.getEarnedMicros() > 0)
+                        .filter(entry ->
+                                names.apply(entry.getName())
+                                        .toLowerCase(Locale.ROOT)
+                                        .contains(search))
+                        .map(entry -> account(entry, names))
+                        .toList();
+        json.put("total", found.size());
+        json.putArray("data")
+                .addAll(found.stream().skip(page.first()).limit(page.count()).toList());
+        ArrayNode postings = json.putArray("postings");
+        for (LedgerPosting posting : ledger.getPostingsList()) {
+            ObjectNode entry = postings.addObject().put("at", posting.getAtMillis() / 1_000);
+            entry.put("coordinator", posting.getCoordinator());
+            entry.put("batch", posting.getSequence());
+            entry.put("earned_micros", sum(posting.getEarnedList()));
+            entry.put("spent_micros", sum(posting.getSpentList()));
+        }
+        return json;
+    }
+
+    private static long sum(List<LedgerAmount> amounts) {
+        return amounts.stream().mapToLong(LedgerAmount::getMicros).sum();
+    }
+
+    private static ObjectNode account(LedgerAccount account, UnaryOperator<String> names) {
+        ObjectNode json = Json.object().put("account", names.apply(account.getName()));
+        json.put("balance_micros", account.getBalanceMicros());
+        json.put("earned_micros", account.getEarnedMicros());
+        json.put("spent_micros", account.getSpentMicros());
+        json.put("turns", account.getWeight());
+        json.put("workers", account.getWorkersCount());
+        return json;
+    }
+}

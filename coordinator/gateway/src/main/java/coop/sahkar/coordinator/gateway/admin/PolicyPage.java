@@ -1,0 +1,203 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.limits.UsageSnapshot;
+import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.Tier;
+import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.proto.v1.ModelStatus;
+import java.util.List;
+import java.util.Optional;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/**
+ * Serves the pool's policy as JSON (limits, data retention, and who can see what) and the callers'
+ * usage.
+ */
+public final class PolicyPage {
+    private final GatewayPool pool;
+    private final AccessControl accessControl;
+
+    public PolicyPage(GatewayPool pool) {
+        this.pool = pool;
+        this.accessControl = pool.accessControl();
+    }
+
+    /** {@code GET /v1/policy}: public, no API key required. */
+    public HttpResponse policy(ServiceRequestContext context) {
+        PolicySettings settings = accessControl.accounts().policy();
+        ObjectNode page = Json.object();
+        page.put("object", "policy");
+        page.put("anonymous", settings.access().anonymous());
+        ObjectNode tiers = page.putObject("tiers");
+        settings.access()
+                .tiers()
+                .values()
+                .forEach(tier -> tiers.set(tier.name(), limits(tier, settings)));
+        putLogging(page.putObject("logged"));
+        putRetention(page.putArray("retained"), settings);
+        putVisibility(page.putObject("seen_by"));
+        putWithdrawal(page.putObject("withdrawal"), settings);
+        putDecisions(page.putObject("decisions"), settings, Callers.visibility(context));
+        return Json.response(200, page);
+    }
+
+    private void putWithdrawal(ObjectNode json, PolicySettings settings) {
+        json.put("notice_seconds", settings.policy().withdrawalNoticeSeconds());
+        json.put(
+                "words",
+                "The minimum notice before a model is withdrawn. It is announced here, in"
+                        + " withdrawn_at of GET /v1/models, and in the Sunset header of the model's"
+                        + " responses. A withdrawn model accepts no new requests; running ones"
+                        + " have ten minutes to finish.");
+        ArrayNode announced = json.putArray("announced");
+        for (ModelStatus model : pool.models()) {
+            if (model.getGoneAtMillis() != 0) {
+                announced
+                        .addObject()
+                        .put("model", model.getModelId())
+                        .put("withdrawn_at", model.getGoneAtMillis() / 1_000);
+            }
+        }
+    }
+
+    private void putDecisions(ObjectNode json, PolicySettings settings, PageVisibility visibility) {
+        json.put("by", settings.votes().membersDecide() ? "members" : "operators");
+        ArrayNode proposed = json.putArray("proposed");
+        AccountService accounts = accessControl.accounts();
+        for (Proposal proposal : accounts.assembly().proposals()) {
+            if (proposal.isOpen()) {
+                ObjectNode entry = proposed.addObject().put("id", proposal.id());
+                entry.put(
+                        "why",
+                        visibility == PageVisibility.NAMES
+                                ? proposal.reason()
+                                : ProposalMessages.publicRationale(proposal));
+                ObjectNode changes = entry.putObject("changes");
+                proposal.changes().forEach(change -> changes.put(change.name(), change.value()));
+                entry.put("until", proposal.closesAtMillis() / 1_000);
+            }
+        }
+    }
+
+    private static ObjectNode limits(Tier tier, PolicySettings settings) {
+        ObjectNode json = Json.object();
+        putLimit(json, "requests_per_minute", tier.requestsPerMinute());
+        putLimit(json, "tokens_per_minute", tier.tokensPerMinute());
+        putLimit(json, "tokens_per_day", tier.tokensPerDay());
+        putLimit(json, "concurrent_sessions", tier.concurrentSessions());
+        int maxPositions = settings.policy().maxSessionPositions();
+        json.put(
+                "context_tokens",
+                tier.contextTokens() == 0
+                        ? maxPositions
+                        : Math.min(maxPositions, tier.contextTokens()));
+        return json;
+    }
+
+    private static void putLimit(ObjectNode json, String name, long limit) {
+        if (limit == 0) {
+            json.putNull(name);
+        } else {
+            json.put(name, limit);
+        }
+    }
+
+    private static void putLogging(ObjectNode json) {
+        json.put("prompts", false);
+        json.put("answers", false);
+        json.put(
+                "words", "Logs name workers, sessions and failures, never prompts or completions.");
+    }
+
+    private static void putRetention(ArrayNode list, PolicySettings settings) {
+        list.addObject()
+                .put("what", "conversations sent to POST /v1/responses, unless store is false")
+                .put("where", "memory of the coordinator that answered")
+                .put("seconds", GatewayLimits.STORED_RESPONSE_TTL_MILLIS / 1_000);
+        list.addObject()
+                .put("what", "events of a stream requested with x-sahkar-resumable, once complete")
+                .put("where", "memory of the coordinator that answered")
+                .put("seconds", GatewayLimits.FINISHED_STREAM_TTL_MILLIS / 1_000);
+        list.addObject()
+                .put("what", "events of such a stream whose client has disconnected")
+                .put("where", "memory of the coordinator that answered")
+                .put("seconds", GatewayLimits.RECONNECT_TIMEOUT_MILLIS / 1_000);
+        list.addObject()
+                .put("what", "the KV cache of a finished chat, to speed up its next turn")
+                .put("where", "memory of the workers that answered")
+                .put("seconds", settings.policy().prefixCacheMillis() / 1_000);
+        list.addObject()
+                .put(
+                        "what",
+                        "hidden states of a running generation, from which text can be reconstructed")
+                .put("where", "memory and private files of the workers that answer")
+                .put("seconds", 0)
+                .put("words", "deleted when the generation ends");
+        list.addObject()
+                .put("what", "numbers of requests and tokens of each account")
+                .put("where", "memory of the coordinators")
+                .put("seconds", 24 * 60 * 60);
+    }
+
+    private static void putVisibility(ObjectNode json) {
+        json.put(
+                "coordinator",
+                "prompts and completions, on the coordinator that receives the request");
+        json.put(
+                "workers",
+                "Every worker that serves a request can read its prompt and completion: the first one"
+                        + " as text, the others as token ids.");
+        json.put(
+                "address",
+                "only the coordinator that receives the request; workers see a pseudonym of the account");
+    }
+
+    /**
+     * {@code GET /v1/usage}: the caller's own usage, or that of all accounts with {@code
+     * ?all=true}.
+     */
+    public HttpResponse usage(ServiceRequestContext context) {
+        Caller caller = Callers.of(context);
+        boolean all = "true".equals(context.queryParam("all"));
+        if (all && !caller.isOperator()) {
+            return OpenAiErrors.forbidden(
+                    "Only an operator's key shows what others have used.", "all");
+        }
+        Optional<List<UsageSnapshot>> used = accessControl.usage().get();
+        if (used.isEmpty()) {
+            return OpenAiErrors.response(Problems.notLeader());
+        }
+        ObjectNode page = Json.object();
+        page.put("object", "list");
+        ArrayNode data = page.putArray("data");
+        used.get().stream()
+                .filter(entry -> all || entry.account().equals(caller.account()))
+                .forEach(entry -> data.add(json(entry)));
+        return Json.response(200, page);
+    }
+
+    private ObjectNode json(UsageSnapshot used) {
+        ObjectNode json = Json.object();
+        json.put("object", "usage");
+        json.put("account", accessControl.accounts().nameOf(used.account()));
+        json.put("tier", accessControl.accounts().tierOf(used.account()));
+        json.put("requests_this_minute", used.requestsThisMinute());
+        json.put("tokens_this_minute", used.tokensThisMinute());
+        json.put("tokens_today", used.tokensToday());
+        json.put("sessions", used.sessions());
+        return json;
+    }
+}

@@ -1,0 +1,331 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.HttpData;
+import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpResponseWriter;
+import com.linecorp.armeria.common.MediaType;
+import com.linecorp.armeria.common.ResponseHeaders;
+import coop.sahkar.base.ModelNames;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.gateway.completion.ApiFormat;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
+import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
+import coop.sahkar.coordinator.gateway.page.ActivityHistory;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.page.PoolEventLog;
+import coop.sahkar.coordinator.gateway.page.PoolSummary;
+import coop.sahkar.coordinator.gateway.page.WorkerListing;
+import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
+import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.model.capacity.Outages;
+import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.model.capacity.WellKnownModels;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.ArrayList;
+import java.util.EnumMap;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Polls the pool's status for the dashboard, more often while there are subscribers. Each snapshot
+ * is computed and serialized once, regardless of their number. All work runs on one thread.
+ */
+public final class PoolMonitor implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(PoolMonitor.class);
+
+    /** The poll interval while there are subscribers. */
+    public static final int POLL_MILLIS = 2_000;
+
+    /** Without subscribers, the poll interval is this many times as long. */
+    private static final int IDLE_POLL_FACTOR = 5;
+
+    private final GatewayPool pool;
+    private final GenerationRunner runner;
+    private final GatewayMetrics metrics;
+    private final WorkerPseudonyms names;
+    private final Time time;
+    private final ScheduledExecutorService scheduler;
+    private final Set<Subscriber> subscribers = ConcurrentHashMap.newKeySet();
+
+    // The fields below are confined to the scheduler thread.
+    private final PoolEventLog eventLog = new PoolEventLog();
+    private final ActivityHistory activity = new ActivityHistory();
+    private final Map<PageVisibility, Snapshot> snapshots = new EnumMap<>(PageVisibility.class);
+    private PoolStatus status = PoolStatus.getDefaultInstance();
+    private long polledAtMillis = Long.MIN_VALUE;
+    private int ticks;
+
+    /** The dashboard data for one visibility level, as JSON and as a server-sent event. */
+    private record Snapshot(HttpData json, HttpData event, WorkerListing machines) {}
+
+    /** A client of the event stream. */
+    private static final class Subscriber {
+        private final HttpResponseWriter response;
+        private final PageVisibility visibility;
+
+        /** Whether the client has yet to consume the last write. */
+        private final AtomicBoolean writePending = new AtomicBoolean();
+
+        /** The last event sent; confined to the scheduler thread. */
+        private @Nullable HttpData lastSent;
+
+        Subscriber(HttpResponseWriter response, PageVisibility visibility) {
+            this.response = response;
+            this.visibility = visibility;
+        }
+
+        /**
+         * Sends the event if it has changed, or else a keep-alive. Skips a client with a pending
+         * write.
+         */
+        void send(HttpData event) {
+            if (response.isOpen() && writePending.compareAndSet(false, true)) {
+                var _ =
+                        response.tryWrite(
+                                event.equals(lastSent) ? ApiFormat.pingComment("") : event);
+                lastSent = event;
+                var _ = response.whenConsumed().thenRun(() -> writePending.set(false));
+            }
+        }
+    }
+
+    public PoolMonitor(
+            GatewayPool pool,
+            GenerationRunner runner,
+            GatewayMetrics metrics,
+            WorkerPseudonyms names) {
+        this.pool = pool;
+        this.runner = runner;
+        this.metrics = metrics;
+        this.names = names;
+        this.time = pool.time();
+        this.scheduler = time.newScheduler("pool-watch");
+        var _ = scheduler.scheduleWithFixedDelay(this::tick, 0, POLL_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    /** {@code GET /v1/pool}. */
+    HttpResponse snapshot(PageVisibility visibility) {
+        return respondAsync(() -> freshSnapshot(visibility).json());
+    }
+
+    /** {@code GET /v1/pool/machines}. */
+    HttpResponse machines(PageVisibility visibility, int first, int count, String search) {
+        return respondAsync(() ->
+                HttpData.wrap(
+                        Json.bytes(
+                                freshSnapshot(visibility).machines().page(first, count, search))));
+    }
+
+    /** {@code GET /v1/pool/capacity}. */
+    HttpResponse capacity(PageVisibility visibility) {
+        return respondAsync(() -> {
+            Snapshot _ = freshSnapshot(visibility);
+            PoolCapacity capacity = new PoolCapacity(status);
+            Map<String, Object> fields = new LinkedHashMap<>();
+            fields.put("object", "list");
+            fields.put("lent_bytes", capacity.lentBytes());
+            fields.put(
+                    "unavailable",
+                    Outages.unavailable(status).stream()
+                            .map(model -> {
+                                String name = ModelNames.of(model.getModelId());
+                                return Map.of(
+                                        "name",
+                                        name,
+                                        "missing_bytes",
+                                        capacity.fit(
+                                                        name,
+                                                        new ModelSize(model.getNeededBytes(), 0, 1))
+                                                .missingBytes());
+                            })
+                            .toList());
+            fields.put(
+                    "data",
+                    WellKnownModels.ALL.stream()
+                            .map(model -> capacity.fit(model.name(), model.size()).fields(model))
+                            .toList());
+            return HttpData.wrap(Json.bytes(fields));
+        });
+    }
+
+    private HttpResponse respondAsync(Supplier<HttpData> body) {
+        try {
+            return HttpResponse.of(
+                    CompletableFuture.supplyAsync(
+                            () ->
+                                    HttpResponse.of(
+                                            ResponseHeaders.builder(200)
+                                                    .contentType(MediaType.JSON_UTF_8)
+                                                    .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
+                                                    .build(),
+                                            body.get()),
+                            scheduler));
+        } catch (RejectedExecutionException closing) {
+            return OpenAiErrors.response(Problems.coordinatorStopping());
+        }
+    }
+
+    /** {@code GET /v1/pool/events}: streams the current snapshot and every change. */
+    HttpResponse events(PageVisibility visibility) {
+        HttpResponseWriter response = HttpResponse.streaming();
+        response.write(
+                ResponseHeaders.builder(200)
+                        .contentType(MediaType.EVENT_STREAM)
+                        .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
+                        .set("x-accel-buffering", "no")
+                        .build());
+        Subscriber subscriber = new Subscriber(response, visibility);
+        if (subscribers.size() >= GatewayLimits.MAX_WATCHERS) {
+            response.write(ApiFormat.pingComment("too many subscribers; try again later"));
+            response.close();
+            return response;
+        }
+        subscribers.add(subscriber);
+        var _ =
+                response.whenComplete()
+                        .handle((_, _) -> {
+                            subscribers.remove(subscriber);
+                            return null;
+                        });
+        var _ =
+                response.whenConsumed()
+                        .thenRunAsync(
+                                () -> subscriber.send(freshSnapshot(visibility).event()),
+                                scheduler);
+        return response;
+    }
+
+    int subscriberCount() {
+        return subscribers.size();
+    }
+
+    private void tick() {
+        try {
+            if (subscribers.isEmpty() && ticks++ % IDLE_POLL_FACTOR != 0) {
+                recordActivity();
+                return;
+            }
+            poll();
+            subscribers.forEach(
+                    subscriber -> subscriber.send(cachedSnapshot(subscriber.visibility).event()));
+        } catch (RuntimeException bug) {
+            LOG.error("failed to update the pool snapshot", bug);
+        }
+    }
+
+    private void recordActivity() {
+        activity.sample(
+                TimeUnit.MILLISECONDS.toMinutes(time.unixMillis()),
+                metrics.completed(),
+                metrics.completionTokenCount(),
+                runner.admission().queuedCount());
+    }
+
+    private void poll() {
+        status = pool.status();
+        polledAtMillis = time.monotonicMillis();
+        eventLog.update(status, time.unixMillis());
+        recordActivity();
+        snapshots.clear();
+    }
+
+    private Snapshot freshSnapshot(PageVisibility visibility) {
+        long age = time.monotonicMillis() - polledAtMillis;
+        if (polledAtMillis == Long.MIN_VALUE || age >= POLL_MILLIS) {
+            poll();
+        }
+        return cachedSnapshot(visibility);
+    }
+
+    private Snapshot cachedSnapshot(PageVisibility visibility) {
+        return snapshots.computeIfAbsent(visibility, this::render);
+    }
+
+    private Snapshot render(PageVisibility visibility) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("object", "pool");
+        fields.put("coordinators", pool.coordinators().size());
+        fields.put("led", !status.getLeaderId().isEmpty());
+        fields.put("certificates", pool.transport().tls().isPresent());
+        fields.put("running", status.getRunning());
+        fields.put("waiting", status.getWaiting());
+        fields.put("machines", PoolSummary.workerTotals(status));
+        boolean named = visibility == PageVisibility.NAMES;
+        Map<String, WorkerStatus> workers = new HashMap<>();
+        status.getWorkersList()
+                .forEach(worker -> workers.put(worker.getHello().getWorkerId(), worker));
+        UnaryOperator<String> labels =
+                id ->
+                        named && workers.containsKey(id)
+                                ? Outages.label(workers.get(id))
+                                : names.displayName(id, visibility);
+        fields.put(
+                "models",
+                PoolSummary.models(
+                        status,
+                        pool.models().stream()
+                                .map(model -> named ? model : names.redact(model))
+                                .toList()));
+        fields.put("owners", named ? PoolSummary.owners(status) : null);
+        fields.put("absent", PoolSummary.absentWorkers(status, named));
+        List<Map<String, Object>> events = new ArrayList<>();
+        eventLog.events().forEach(event -> events.add(eventFields(event, visibility, labels)));
+        fields.put("events", events);
+        fields.put("hour", activity.lastHour().stream().map(PoolMonitor::toRow).toList());
+        fields.put("day", activity.lastDay().stream().map(PoolMonitor::toRow).toList());
+        WorkerListing machines =
+                new WorkerListing(
+                        status,
+                        id -> names.displayName(id, visibility),
+                        labels,
+                        eventLog::sinceMillis);
+        byte[] json = Json.bytes(fields);
+        return new Snapshot(HttpData.wrap(json), ServerSentEvents.event(json), machines);
+    }
+
+    private Map<String, Object> eventFields(
+            PoolEventLog.Event event, PageVisibility visibility, UnaryOperator<String> labels) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("at", event.atMillis() / 1_000);
+        fields.put("what", event.type().name().toLowerCase(Locale.ROOT));
+        fields.put(
+                "machines",
+                event.machines().stream().map(id -> names.displayName(id, visibility)).toList());
+        fields.put("names", event.machines().stream().map(labels).toList());
+        fields.put("count", event.count());
+        return fields;
+    }
+
+    private static List<Long> toRow(ActivityHistory.Bucket sum) {
+        return List.of(sum.requests(), sum.tokens(), (long) sum.waiting());
+    }
+
+    @Override
+    public void close() {
+        scheduler.shutdownNow();
+        subscribers.forEach(subscriber -> subscriber.response.close());
+    }
+}

@@ -1,0 +1,96 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.record.RecordPage;
+import coop.sahkar.governance.record.RecordReader;
+import coop.sahkar.proto.record.Checkpoint;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalLong;
+import java.util.Set;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/** {@code GET /v1/record}: a page of the public record, oldest entry first, with a checkpoint. */
+public final class RecordRoute {
+    public static final String PATH = "/v1/record";
+
+    private static final int DEFAULT_LIMIT = 50;
+    private static final int MAX_SKIPPED_TYPES = 16;
+
+    private final GatewayPool pool;
+
+    public RecordRoute(GatewayPool pool) {
+        this.pool = pool;
+    }
+
+    public HttpService service() {
+        return new AdminEndpoint(Map.of(HttpMethod.GET, this::read));
+    }
+
+    private HttpResponse read(AdminRequest request) {
+        OptionalLong from = number(request, "from");
+        OptionalLong before = number(request, "before");
+        if (from.isPresent() && before.isPresent()) {
+            throw new InvalidRequestException("before", "Specify 'from' or 'before', not both.");
+        }
+        int limit =
+                Math.clamp(
+                        number(request, "limit").orElse(DEFAULT_LIMIT), 0, RecordPage.MAX_ENTRIES);
+        Set<String> skipped = skippedTypes(request);
+        AccountService accounts = pool.accessControl().accounts();
+        MerkleLog record = accounts.localState().governance().record();
+        RecordReader reader = new RecordReader(record, accounts.segments());
+        RecordPage page =
+                from.isPresent()
+                        ? RecordPage.from(reader, from.getAsLong(), limit, skipped)
+                        : RecordPage.before(reader, before.orElse(record.size()), limit, skipped);
+        ObjectNode json = Json.object().put("object", "list").put("size", record.size());
+        json.put("bytes", record.bytes());
+        json.set("checkpoint", pool.checkpoint(record).map(RecordRoute::json).orElse(null));
+        ArrayNode data = json.put("start", page.start()).put("end", page.end()).putArray("data");
+        page.entries()
+                .forEach(
+                        (index, entry) -> data.addObject().put("index", index).put("entry", entry));
+        return Json.response(200, json);
+    }
+
+    private static ObjectNode json(Checkpoint checkpoint) {
+        return Json.object()
+                .put("pool_id", checkpoint.poolId())
+                .put("size", checkpoint.size())
+                .put("root_hash", checkpoint.rootHash())
+                .put("key_id", checkpoint.keyId())
+                .put("signature", checkpoint.signature());
+    }
+
+    private static OptionalLong number(AdminRequest request, String name) {
+        String text = request.context().queryParam(name);
+        if (text != null && !text.matches("[0-9]{1,18}")) {
+            throw new InvalidRequestException(
+                    name, "'%s' must be a whole number, 0 or more.".formatted(name));
+        }
+        return text == null ? OptionalLong.empty() : OptionalLong.of(Long.parseLong(text));
+    }
+
+    private static Set<String> skippedTypes(AdminRequest request) {
+        List<String> types =
+                List.of(request.context().queryParams().get("skip", "").split(",", -1));
+        if (types.size() > MAX_SKIPPED_TYPES
+                || !types.stream().allMatch(type -> type.matches("[a-z_]{0,32}"))) {
+            throw new InvalidRequestException(
+                    "skip",
+                    "'skip' lists up to %d entry types, such as posting,ballot."
+                            .formatted(MAX_SKIPPED_TYPES));
+        }
+        return Set.copyOf(types);
+    }
+}

@@ -1,0 +1,163 @@
+package coop.sahkar.coordinator.gateway.core;
+
+import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import java.net.InetSocketAddress;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The configuration of a gateway.
+ *
+ * @param host the address to listen on; loopback by default
+ * @param port the TCP port; 0 picks a free one
+ * @param extraAddresses further addresses to listen on
+ * @param corsOrigins the origins allowed by CORS; "*" for all, empty for none
+ * @param downloads what the installer serves; null for no installer
+ * @param certificateSource the origin of the certificate for browsers and SDKs
+ * @param exposeRoutes whether responses carry route and latency headers
+ * @param timeouts the generation timeouts
+ * @param aliases maps alias patterns to models of the pool; {@code *} is a wildcard
+ * @param trustedProxies the reverse proxies that may forward a caller's address
+ * @param visitorVisibility what callers without an API key may see of the pool
+ * @param publicAddress the pool's public name; null if it has none
+ */
+public record GatewayOptions(
+        String host,
+        int port,
+        List<InetSocketAddress> extraAddresses,
+        List<String> corsOrigins,
+        @Nullable DownloadSource downloads,
+        CertificateSource certificateSource,
+        boolean exposeRoutes,
+        GatewayTimeouts timeouts,
+        Map<String, String> aliases,
+        TrustedProxies trustedProxies,
+        PageVisibility visitorVisibility,
+        @Nullable PublicAddress publicAddress) {
+    public static final int DEFAULT_PORT = 7311;
+
+    /** The CORS wildcard. */
+    public static final String ANY_ORIGIN = "*";
+
+    public GatewayOptions {
+        if (port < 0 || port > 65_535) {
+            throw new IllegalArgumentException("not a TCP port: " + port);
+        }
+        corsOrigins = List.copyOf(corsOrigins);
+    }
+
+    /** Returns the defaults: loopback, the default port, any CORS origin, routes exposed. */
+    public static GatewayOptions defaults() {
+        return new Builder().build();
+    }
+
+    public GatewayOptions withAddress(String newHost, int newPort) {
+        return with(b -> {
+            b.host = newHost;
+            b.port = newPort;
+        });
+    }
+
+    public GatewayOptions withExtraAddresses(List<InetSocketAddress> addresses) {
+        return with(b -> b.extraAddresses = List.copyOf(addresses));
+    }
+
+    public GatewayOptions withCors(List<String> origins) {
+        return with(b -> b.corsOrigins = origins);
+    }
+
+    public GatewayOptions withDownloads(@Nullable DownloadSource source) {
+        return with(b -> b.downloads = source);
+    }
+
+    public GatewayOptions withCertificateSource(CertificateSource source) {
+        return with(b -> b.certificateSource = source);
+    }
+
+    public GatewayOptions withTimeouts(GatewayTimeouts newTimeouts) {
+        return with(b -> b.timeouts = newTimeouts);
+    }
+
+    public GatewayOptions withExposeRoutes(boolean expose) {
+        return with(b -> b.exposeRoutes = expose);
+    }
+
+    public GatewayOptions withAliases(Map<String, String> newAliases) {
+        return with(b -> b.aliases = newAliases);
+    }
+
+    public GatewayOptions withTrustedProxies(TrustedProxies proxies) {
+        return with(b -> b.trustedProxies = proxies);
+    }
+
+    public GatewayOptions withVisitorVisibility(PageVisibility visibility) {
+        return with(b -> b.visitorVisibility = visibility);
+    }
+
+    public GatewayOptions withPublicAddress(@Nullable PublicAddress address) {
+        return with(b -> b.publicAddress = address);
+    }
+
+    /** Returns the URL to give to people: the public name, or else the advertised address. */
+    public String baseUrl(GatewayPool pool) {
+        if (publicAddress != null) {
+            return publicAddress.url();
+        }
+        String scheme = pool.transport().tls().isPresent() ? "https://" : "http://";
+        return scheme + pool.coordinators().stream().findFirst().orElse(host + ":" + port);
+    }
+
+    private GatewayOptions with(Consumer<Builder> change) {
+        Builder builder = new Builder();
+        builder.host = host;
+        builder.port = port;
+        builder.extraAddresses = extraAddresses;
+        builder.corsOrigins = corsOrigins;
+        builder.downloads = downloads;
+        builder.certificateSource = certificateSource;
+        builder.exposeRoutes = exposeRoutes;
+        builder.timeouts = timeouts;
+        builder.aliases = aliases;
+        builder.trustedProxies = trustedProxies;
+        builder.visitorVisibility = visitorVisibility;
+        builder.publicAddress = publicAddress;
+        change.accept(builder);
+        return builder.build();
+    }
+
+    /** The components by name, with their defaults. */
+    private static final class Builder {
+        String host = "127.0.0.1";
+        int port = DEFAULT_PORT;
+        List<InetSocketAddress> extraAddresses = List.of();
+        List<String> corsOrigins = List.of(ANY_ORIGIN);
+        @Nullable DownloadSource downloads;
+        CertificateSource certificateSource = new CertificateSource.PoolCa();
+        boolean exposeRoutes = true;
+        GatewayTimeouts timeouts = GatewayTimeouts.DEFAULT;
+        Map<String, String> aliases = Map.of();
+        TrustedProxies trustedProxies = TrustedProxies.NONE;
+        PageVisibility visitorVisibility = PageVisibility.POOL;
+        @Nullable PublicAddress publicAddress;
+
+        GatewayOptions build() {
+            return new GatewayOptions(
+                    host,
+                    port,
+                    extraAddresses,
+                    corsOrigins,
+                    downloads,
+                    certificateSource,
+                    exposeRoutes,
+                    timeouts,
+                    aliases,
+                    trustedProxies,
+                    visitorVisibility,
+                    publicAddress);
+        }
+    }
+}

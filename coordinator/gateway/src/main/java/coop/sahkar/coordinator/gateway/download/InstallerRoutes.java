@@ -1,0 +1,198 @@
+package coop.sahkar.coordinator.gateway.download;
+
+import com.linecorp.armeria.common.HttpData;
+import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.MediaType;
+import com.linecorp.armeria.common.ResponseHeaders;
+import com.linecorp.armeria.common.util.TimeoutMode;
+import com.linecorp.armeria.server.ServerBuilder;
+import com.linecorp.armeria.server.ServerListener;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.DownloadSource;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.download.Archives.Archive;
+import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.proto.tls.DownloadSignature;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Collectors;
+import tools.jackson.databind.node.ObjectNode;
+
+/** The routes of the installer. None needs an API key: they serve only free software. */
+public final class InstallerRoutes {
+    /** Limits packing and sending together. The installer resumes a download that exceeds it. */
+    private static final Duration TIMEOUT = Duration.ofMinutes(15);
+
+    private final GatewayPool pool;
+    private final GatewayOptions options;
+    private final BooleanSupplier trusted;
+    private final String version;
+    private final Archives archives;
+    private final LlamaMirror llama;
+    private final ArchiveSender sender = new ArchiveSender();
+
+    private InstallerRoutes(
+            GatewayPool pool,
+            GatewayOptions options,
+            BooleanSupplier trusted,
+            DownloadSource source) {
+        this.pool = pool;
+        this.options = options;
+        this.trusted = trusted;
+        version = source.version();
+        archives = new Archives(source);
+        llama = new LlamaMirror(source, pool.time());
+    }
+
+    /**
+     * Mounts the routes, if the gateway runs from a distribution.
+     *
+     * @param trusted whether the gateway currently has a publicly trusted certificate
+     */
+    public static void mount(
+            ServerBuilder builder,
+            GatewayPool pool,
+            GatewayOptions options,
+            BooleanSupplier trusted) {
+        DownloadSource source = options.downloads();
+        if (source == null) {
+            return;
+        }
+        InstallerRoutes routes = new InstallerRoutes(pool, options, trusted, source);
+        builder.service(ApiPaths.INSTALLER, (_, _) -> routes.describe());
+        builder.service(
+                "/install.sh", (context, _) -> routes.signed(context, "", routes.scripts().sh()));
+        builder.service(
+                "/install.ps1",
+                (context, _) -> routes.signed(context, "", routes.scripts().powershell()));
+        builder.service("/download/manifest", (context, _) -> routes.manifest(context));
+        builder.service("/download/{file}", (context, _) -> routes.download(context));
+        builder.service(
+                "/download/llama/{release}/{file}", (context, _) -> routes.downloadLlama(context));
+        builder.serverListener(
+                ServerListener.builder()
+                        .whenStopping(_ -> {
+                            routes.archives.close();
+                            routes.llama.close();
+                        })
+                        .build());
+    }
+
+    private HttpResponse describe() {
+        if (options.publicAddress() != null) {
+            archives.prepare(); // A donor is about to paste the command.
+        }
+        InstallScripts scripts = scripts();
+        boolean isTrusted = trusted.getAsBoolean();
+        ObjectNode body = Json.object().put("version", version);
+        Archives.PLATFORMS.stream()
+                .filter(name -> archives.platforms().contains(name) || llama.offers(name))
+                .forEach(body.putArray("platforms")::add);
+        body.put("sh", scripts.shCommand(isTrusted));
+        body.put("powershell", scripts.powershellCommand(isTrusted));
+        return Json.response(200, body);
+    }
+
+    /**
+     * Lists the version, and then those archives in {@code ?archives=} that exist, each as a line
+     * of name, SHA-256, size and unpacked size. It is plain text because a shell parses it.
+     */
+    private HttpResponse manifest(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        String names = context.queryParams().get("archives", "sahkar");
+        List<CompletableFuture<Optional<Archive>>> requested =
+                Arrays.stream(names.split(",")).distinct().map(archives::get).toList();
+        return HttpResponse.of(
+                CompletableFuture.allOf(requested.toArray(CompletableFuture<?>[]::new))
+                        .thenApply(_ ->
+                                requested.stream()
+                                        .flatMap(archive -> archive.join().stream())
+                                        .map(InstallerRoutes::manifestLine)
+                                        .collect(Collectors.joining()))
+                        .thenApply(lines ->
+                                signed(
+                                        context,
+                                        "?archives=" + names,
+                                        "version " + version + "\n" + lines))
+                        .exceptionally(_ -> packingFailed()));
+    }
+
+    /**
+     * Signs the response if the request has a nonce and the pool has a CA. Otherwise the text stays
+     * the same for every request, as the checksum in an install command requires.
+     *
+     * @param query the part of the query that selects the text
+     */
+    private HttpResponse signed(ServiceRequestContext context, String query, String body) {
+        String nonce = context.queryParams().get("nonce");
+        if (nonce == null) {
+            return text(body);
+        }
+        if (!DownloadSignature.isNonce(nonce)) {
+            return OpenAiErrors.httpError(400, "Give 'nonce' as 32 lower-case hex digits.", null);
+        }
+        String target = context.path() + query;
+        return text(
+                pool.transport()
+                        .tls()
+                        .map(tls -> DownloadSignature.sign(body, target, nonce, tls.credentials()))
+                        .orElse(body));
+    }
+
+    static String manifestLine(Archive archive) {
+        return "%s %s %s %s\n"
+                .formatted(
+                        archive.name(), archive.sha256(), archive.bytes(), archive.unpackedBytes());
+    }
+
+    private HttpResponse download(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        String name = String.valueOf(context.pathParam("file")).replaceFirst("\\.tar\\.gz$", "");
+        return HttpResponse.of(
+                archives.get(name)
+                        .thenApply(found ->
+                                found.map(archive -> sender.send(context, archive))
+                                        .orElseGet(InstallerRoutes::notFound))
+                        .exceptionally(_ -> packingFailed()));
+    }
+
+    private HttpResponse downloadLlama(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        String path = context.pathParam("release") + "/" + context.pathParam("file");
+        return HttpResponse.of(llama.respond(path, archive -> sender.send(context, archive)));
+    }
+
+    private static HttpResponse notFound() {
+        return OpenAiErrors.httpError(404, "This pool has no such download.", "unknown_path");
+    }
+
+    private static HttpResponse packingFailed() {
+        return OpenAiErrors.httpError(
+                500, "The coordinator cannot pack this download; its log has the reason.", null);
+    }
+
+    private InstallScripts scripts() {
+        String authority =
+                pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse("");
+        return new InstallScripts(options.baseUrl(pool), authority);
+    }
+
+    private static HttpResponse text(String body) {
+        return HttpResponse.of(
+                ResponseHeaders.builder(200)
+                        .contentType(MediaType.PLAIN_TEXT_UTF_8)
+                        .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
+                        .set(HttpHeaderNames.X_CONTENT_TYPE_OPTIONS, "nosniff")
+                        .build(),
+                HttpData.of(StandardCharsets.UTF_8, body));
+    }
+}

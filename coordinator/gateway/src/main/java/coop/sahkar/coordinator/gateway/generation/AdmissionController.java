@@ -1,0 +1,372 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
+import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Admits a generation when a route has capacity for it. Other requests wait in a fair queue of
+ * limited length. They time out only while the queue does not move and their model is not loading.
+ *
+ * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
+ * coordinators free capacity too. Thread-safe; callbacks never run under the lock.
+ */
+public final class AdmissionController {
+    /** The interval between capacity checks while requests are waiting. */
+    public static final int POLL_MILLIS = 200;
+
+    /** A request may overtake one that waits for at least this many times its KV cells. */
+    private static final int OVERTAKING_SIZE_RATIO = 4;
+
+    private final GatewayPool pool;
+    private final ScheduledExecutorService timer;
+    private final LongSupplier clockMillis;
+    private final AdmissionQueue<Entry> queue;
+    private final Map<Applicant, Entry> admitted = new LinkedHashMap<>();
+
+    /** When each lane last admitted a request while others waited. */
+    private final Map<String, Long> movedMillis = new LinkedHashMap<>();
+
+    private boolean pollScheduled;
+    private boolean closed;
+
+    /** A request that asks for admission. */
+    public interface Applicant {
+        /** Receives a route, or the reason why there is none. Called at most once per enqueue. */
+        void onRouted(RouteResult result);
+    }
+
+    /**
+     * A queued or admitted request.
+     *
+     * @param sinceMillis when it began to wait, or was admitted
+     * @param preempted whether it is a response that waits to continue
+     */
+    private record Entry(
+            Applicant applicant,
+            Flow flow,
+            RouteQuery request,
+            long sinceMillis,
+            boolean preempted) {
+        Entry(Applicant applicant, Flow flow, RouteQuery request, long sinceMillis) {
+            this(applicant, flow, request, sinceMillis, false);
+        }
+
+        int kvCells() {
+            int maxPositions = request.positions() > 0 ? request.positions() : Limits.MAX_POSITIONS;
+            return request.kv().reservation(request.kv().expectedTokens(), maxPositions);
+        }
+
+        Waiter<Entry> waiter() {
+            return new Waiter<>(this, flow, lane(), sinceMillis);
+        }
+
+        /**
+         * Requests that wait for a few accounts' workers must not block the rest of the model's
+         * requests.
+         */
+        String lane() {
+            return request.model() + request.servedBy();
+        }
+    }
+
+    private record Reply(Applicant applicant, RouteResult result) {}
+
+    AdmissionController(
+            GatewayPool pool, ScheduledExecutorService timer, LongSupplier clockMillis) {
+        this.pool = pool;
+        this.timer = timer;
+        this.clockMillis = clockMillis;
+        this.queue = new AdmissionQueue<>(account -> pool.usage().schedulingWeight(account));
+    }
+
+    /** Selects a route. If the estimated size exceeds the context, retries without a size. */
+    public static RouteResult selectRoute(RouteSelector routes, RouteQuery request) {
+        RouteResult result = routes.select(request);
+        boolean tooLong =
+                result instanceof RouteResult.NoRoute(var problem, var _)
+                        && problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
+        // The estimate counts bytes, so the request may still fit. The head counts tokens and
+        // decides.
+        return tooLong && request.positions() > 0
+                ? routes.select(request.withPositions(0))
+                : result;
+    }
+
+    /**
+     * Asks for admission; the applicant is notified immediately or later. It must call {@link
+     * #release} when done.
+     */
+    void enqueue(Applicant applicant, Flow flow, RouteQuery request) {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            Entry entry = new Entry(applicant, flow, request, clockMillis.getAsLong());
+            boolean othersWaiting = queue.hasWaiters(entry.lane());
+            queue.add(entry.waiter());
+            Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
+            if (!admitted.containsKey(applicant)
+                    && (closed || queue.isOverLimit(flow, pool.maxWaitingGenerations()))) {
+                queue.removeIf(waiter -> waiter.item().equals(entry));
+                replies.add(new Reply(applicant, reject(full.get(entry.lane()))));
+            }
+            schedulePoll();
+        }
+        sendReplies(replies);
+    }
+
+    /**
+     * Requeues an admitted request whose workers turned out to be full, ahead of the others of its
+     * account.
+     *
+     * @return false if it has timed out or queuing is disabled; the applicant is not notified then
+     */
+    synchronized boolean requeue(Applicant applicant, RouteQuery request) {
+        Entry previous = admitted.get(applicant);
+        long now = clockMillis.getAsLong();
+        if (previous == null
+                || closed
+                || pool.maxWaitingGenerations() == 0
+                || hasTimedOut(previous, now)) {
+            return false;
+        }
+        Entry entry = new Entry(applicant, previous.flow(), request, previous.sinceMillis());
+        admitted.put(applicant, entry);
+        queue.addFirst(entry.waiter());
+        schedulePoll();
+        return true;
+    }
+
+    /** Queues a preempted generation ahead of the others of its account. It never times out. */
+    void awaitCapacity(Applicant applicant, RouteQuery request) {
+        synchronized (this) {
+            Entry previous = admitted.get(applicant);
+            if (previous != null && !closed) {
+                Entry entry =
+                        new Entry(
+                                applicant, previous.flow(), request, clockMillis.getAsLong(), true);
+                admitted.put(applicant, entry);
+                queue.addFirst(entry.waiter());
+                schedulePoll();
+                return;
+            }
+        }
+        applicant.onRouted(new RouteResult.NoRoute(Problems.coordinatorStopping()));
+    }
+
+    /** The number of an account's admitted generations. */
+    synchronized int runningCount(String account) {
+        return (int)
+                admitted.values().stream()
+                        .filter(entry -> entry.flow().account().equals(account))
+                        .count();
+    }
+
+    /** Admits, without queuing, a generation that another coordinator had admitted. */
+    synchronized void admitResumed(Applicant applicant, Flow flow, RouteQuery request) {
+        admitted.put(applicant, new Entry(applicant, flow, request, clockMillis.getAsLong()));
+    }
+
+    /** Removes an applicant that has finished or given up, and admits waiting ones. */
+    void release(Applicant applicant) {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
+            if (admitted.remove(applicant) != null) {
+                admitWaiting(replies);
+            }
+        }
+        sendReplies(replies);
+    }
+
+    /** The number of admitted generations, excluding queued ones. */
+    public synchronized int admittedCount() {
+        return admitted.size();
+    }
+
+    public synchronized int queuedCount() {
+        return queue.size();
+    }
+
+    /** Returns the approximate 1-based queue position; 0 if the applicant is not queued. */
+    public synchronized int queuePosition(Applicant applicant) {
+        return queue.position(waiter -> waiter.item().applicant().equals(applicant));
+    }
+
+    /** Stops admitting and rejects all queued requests. */
+    void close() {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            closed = true;
+            for (Waiter<Entry> waiter : queue.removeIf(_ -> true)) {
+                replies.add(
+                        new Reply(
+                                waiter.item().applicant(),
+                                new RouteResult.NoRoute(Problems.coordinatorStopping())));
+            }
+        }
+        sendReplies(replies);
+    }
+
+    /**
+     * Admits requests in queue order until capacity runs out.
+     *
+     * @return the lanes without capacity, each with the reason
+     */
+    private Map<String, Problem> admitWaiting(List<Reply> replies) {
+        Map<String, Problem> full = new LinkedHashMap<>();
+        Set<String> skipped = new TreeSet<>();
+        Optional<Waiter<Entry>> next = queue.next(skipped);
+        while (next.isPresent()) {
+            Entry entry = next.get().item();
+            Problem rejection = tryAdmit(next.get(), entry, replies);
+            if (rejection != null) {
+                full.put(entry.lane(), rejection);
+                skipped.add(entry.lane());
+                admitSmaller(entry, replies);
+            }
+            next = queue.next(skipped);
+        }
+        return full;
+    }
+
+    /**
+     * Lets small requests overtake a large one, such as a chat a paused agent. That ends with the
+     * last generation that was running before the large one began to wait, so it cannot starve.
+     */
+    private void admitSmaller(Entry blocked, List<Reply> replies) {
+        boolean waitsForOlder =
+                admitted.values().stream()
+                        .anyMatch(other ->
+                                !other.preempted()
+                                        && other.lane().equals(blocked.lane())
+                                        && other.sinceMillis() < blocked.sinceMillis());
+        if (waitsForOlder) {
+            for (Waiter<Entry> waiter : queue.inLane(blocked.lane())) {
+                boolean small =
+                        waiter.item().kvCells() <= blocked.kvCells() / OVERTAKING_SIZE_RATIO;
+                if (small && tryAdmit(waiter, waiter.item(), replies) != null) {
+                    return;
+                }
+            }
+        }
+    }
+
+    private @Nullable Problem tryAdmit(Waiter<Entry> waiter, Entry entry, List<Reply> replies) {
+        int maxRunning = pool.maxConcurrentGenerations();
+        if (!admitted.containsKey(entry.applicant()) && admitted.size() >= maxRunning) {
+            return Problem.of(
+                    Problem.Kind.OVERLOADED,
+                    "%d generations are running, as many as this coordinator allows; try again soon."
+                            .formatted(maxRunning));
+        }
+        RouteResult result = selectRoute(pool.routes(), entry.request());
+        long now = clockMillis.getAsLong();
+        if (result instanceof RouteResult.NoRoute(var problem, var outlook)) {
+            if (outlook == RouteOutlook.LOADING
+                    && now - entry.sinceMillis() < GatewayLimits.MAX_LOAD_WAIT_MILLIS) {
+                pool.demand().onWaiting(entry.request().model());
+                movedMillis.put(entry.lane(), now);
+                return problem;
+            }
+            if (shouldWait(entry, problem)) {
+                return problem;
+            }
+        }
+        queue.markServed(waiter, now);
+        // A requeued request is no progress: its workers may turn out to be full again.
+        if (entry.preempted() || !admitted.containsKey(entry.applicant())) {
+            admitted.put(
+                    entry.applicant(),
+                    new Entry(entry.applicant(), entry.flow(), entry.request(), now));
+            if (queue.hasWaiters(entry.lane())) {
+                movedMillis.put(entry.lane(), now);
+            }
+        }
+        replies.add(new Reply(entry.applicant(), result));
+        return null;
+    }
+
+    /**
+     * True if waiting is likely to help: the workers are full, or this coordinator has just
+     * started.
+     */
+    private boolean shouldWait(Entry entry, Problem problem) {
+        return switch (problem.kind()) {
+            case OVERLOADED -> true;
+            case MODEL_INCOMPLETE -> pool.isAwaitingWorkers(entry.request().model());
+            default -> false;
+        };
+    }
+
+    private RouteResult reject(@Nullable Problem cause) {
+        if (closed) {
+            return new RouteResult.NoRoute(Problems.coordinatorStopping());
+        }
+        int retryMillis = queue.retryAfterMillis(clockMillis.getAsLong());
+        return cause == null
+                ? new RouteResult.NoRoute(Problems.queueFull(retryMillis))
+                : new RouteResult.NoRoute(Problems.withMinRetryDelay(cause, retryMillis));
+    }
+
+    private boolean hasTimedOut(Entry entry, long nowMillis) {
+        long moved = movedMillis.getOrDefault(entry.lane(), Long.MIN_VALUE);
+        return !entry.preempted()
+                && nowMillis - Math.max(entry.sinceMillis(), moved) >= pool.maxWaitMillis();
+    }
+
+    private void schedulePoll() {
+        if (queue.size() > 0 && !pollScheduled && !closed) {
+            pollScheduled = true;
+            try {
+                var _ = timer.schedule(this::poll, POLL_MILLIS, TimeUnit.MILLISECONDS);
+            } catch (RejectedExecutionException closing) {
+                pollScheduled = false; // closing: the runner rejects queued requests
+            }
+        }
+    }
+
+    private void poll() {
+        List<Reply> replies = new ArrayList<>();
+        synchronized (this) {
+            pollScheduled = false;
+            admitWaiting(replies);
+            long now = clockMillis.getAsLong();
+            movedMillis.values().removeIf(moved -> now - moved >= pool.maxWaitMillis());
+            for (Waiter<Entry> waiter : queue.removeIf(w -> hasTimedOut(w.item(), now))) {
+                replies.add(
+                        new Reply(
+                                waiter.item().applicant(),
+                                new RouteResult.NoRoute(
+                                        Problems.queueTimeout(
+                                                pool.maxWaitMillis(),
+                                                queue.retryAfterMillis(now)))));
+            }
+            schedulePoll();
+        }
+        sendReplies(replies);
+    }
+
+    private static void sendReplies(List<Reply> replies) {
+        replies.forEach(reply -> reply.applicant().onRouted(reply.result()));
+    }
+}

@@ -1,0 +1,321 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
+import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
+import coop.sahkar.coordinator.limits.AccountLimiter;
+import coop.sahkar.coordinator.limits.Budget;
+import coop.sahkar.coordinator.limits.Limit;
+import coop.sahkar.coordinator.limits.LimitDecision;
+import coop.sahkar.coordinator.limits.QuotaRequest;
+import coop.sahkar.coordinator.limits.Settlement;
+import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.governance.Tier;
+import coop.sahkar.proto.Problem;
+import io.grpc.SynchronizationContext;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Queues the runs that exceed their account's concurrency limit. Each account has its own bounded
+ * queue, so its backlog takes no place in the {@link AdmissionController}'s, which comes next.
+ * There is no timeout, because a run waits only for runs of its own account.
+ *
+ * <p>A generation needs one of its tier's slots, which the {@link AccountLimiter} counts for the
+ * whole pool. Slots are requested when one is released here, and also periodically, because other
+ * coordinators release slots too. They are leases, so those of a lost coordinator soon expire.
+ * Embeddings have a separate queue and a fixed number of slots, which each coordinator counts.
+ *
+ * <p>Thread-safe: all state is confined to {@code syncContext}, in which the callbacks also run.
+ */
+public final class ConcurrencyLimiter {
+    private static final long RENEW_MILLIS = QuotaRequest.SLOT_LEASE_MILLIS / 3;
+    private static final Logger LOG = LoggerFactory.getLogger(ConcurrencyLimiter.class);
+
+    private final GatewayPool pool;
+    private final ScheduledExecutorService timer;
+    private final SynchronizationContext syncContext =
+            new SynchronizationContext(
+                    (_, error) -> LOG.error("internal error in an account's queue", error));
+    private final Map<Owner, Backlog> backlogs = new LinkedHashMap<>();
+    private final AtomicInteger queued = new AtomicInteger();
+    private boolean pollScheduled;
+    private boolean closed;
+
+    private record Owner(String account, boolean embeddings) {}
+
+    /** The generations, or the embeddings, of one account at this coordinator. */
+    private static final class Backlog {
+        private final AdmissionQueue<Slot> queue = new AdmissionQueue<>(_ -> 1);
+
+        /** The queue's slots in arrival order. */
+        private final Set<Slot> waiting = new LinkedHashSet<>();
+
+        private final Set<Slot> held = new LinkedHashSet<>();
+
+        /** The workloads that were refused a slot in the current pass over the queue. */
+        private final Set<String> fullLanes = new TreeSet<>();
+
+        private boolean inPass;
+        private boolean needsPass;
+    }
+
+    /** A run's claim to a slot, first queued and then held. */
+    final class Slot {
+        private final Owner owner;
+        private final Tier tier;
+        private final QuotaRequest quota;
+        private final Runnable onGranted;
+        private final Consumer<Problem> onRefused;
+        private CompletableFuture<?> renewal = CompletableFuture.completedFuture(null);
+        private long renewedMillis;
+        private volatile int queuePosition;
+
+        private Slot(
+                Caller caller, Workload workload, Runnable onGranted, Consumer<Problem> onRefused) {
+            this.owner = new Owner(caller.account(), workload == Workload.EMBEDDING);
+            this.tier = caller.tier();
+            this.quota =
+                    QuotaRequest.forSlot(UUID.randomUUID().toString(), caller.account(), workload);
+            this.onGranted = onGranted;
+            this.onRefused = onRefused;
+        }
+
+        /** Returns the 1-based position of a generation at the last poll; 0 if not queued. */
+        int queuePosition() {
+            return queuePosition;
+        }
+
+        /** Leaves the queue, or frees the slot. */
+        void release() {
+            if (isLimited()) {
+                syncContext.execute(() -> onReleased(this));
+            }
+        }
+
+        private boolean isLimited() {
+            return owner.embeddings() || tier.concurrentSessions() > 0;
+        }
+    }
+
+    ConcurrencyLimiter(GatewayPool pool, ScheduledExecutorService timer) {
+        this.pool = pool;
+        this.timer = timer;
+    }
+
+    /**
+     * Asks for a slot; one of the callbacks runs, immediately or later. The caller must release the
+     * result when its run ends.
+     */
+    Slot acquire(
+            Caller caller, Workload workload, Runnable onGranted, Consumer<Problem> onRefused) {
+        Slot slot = new Slot(caller, workload, onGranted, onRefused);
+        if (slot.isLimited()) {
+            syncContext.execute(() -> enqueue(slot, Flow.of(caller, workload)));
+        } else {
+            onGranted.run();
+        }
+        return slot;
+    }
+
+    int queuedCount() {
+        return queued.get();
+    }
+
+    /** Rejects all queued runs, and all later ones. */
+    void close() {
+        syncContext.execute(() -> {
+            closed = true;
+            for (Backlog backlog : backlogs.values()) {
+                List.copyOf(backlog.waiting)
+                        .forEach(slot -> refuse(backlog, slot, Problems.coordinatorStopping()));
+            }
+        });
+    }
+
+    private void enqueue(Slot slot, Flow flow) {
+        if (closed) {
+            slot.onRefused.accept(Problems.coordinatorStopping());
+            return;
+        }
+        Backlog backlog = backlogs.computeIfAbsent(slot.owner, _ -> new Backlog());
+        backlog.queue.add(new Waiter<>(slot, flow, flow.workload().name(), now()));
+        backlog.waiting.add(slot);
+        queued.incrementAndGet();
+        startPass(backlog);
+        schedulePoll();
+    }
+
+    private void onReleased(Slot slot) {
+        Backlog backlog = backlogs.get(slot.owner);
+        if (backlog == null) {
+            return;
+        }
+        if (backlog.held.remove(slot)) {
+            settle(slot);
+            startPass(backlog);
+        } else {
+            dequeue(backlog, slot);
+        }
+    }
+
+    /** Requests slots in queue order, one at a time, until each workload has been refused. */
+    private void startPass(Backlog backlog) {
+        backlog.needsPass = backlog.inPass;
+        if (!backlog.inPass) {
+            backlog.inPass = true;
+            backlog.fullLanes.clear();
+            requestNext(backlog);
+        }
+    }
+
+    private void requestNext(Backlog backlog) {
+        Waiter<Slot> next = backlog.queue.next(backlog.fullLanes).orElse(null);
+        if (next == null) {
+            backlog.inPass = false;
+            if (backlog.needsPass) {
+                startPass(backlog);
+            }
+            return;
+        }
+        var _ =
+                request(backlog, next.item())
+                        .thenAccept(decision ->
+                                syncContext.execute(() -> {
+                                    onDecision(backlog, next, decision);
+                                    requestNext(backlog);
+                                }));
+    }
+
+    private CompletableFuture<LimitDecision> request(Backlog backlog, Slot slot) {
+        if (!slot.owner.embeddings()) {
+            return limiter().acquire(slot.quota);
+        }
+        return CompletableFuture.completedFuture(
+                backlog.held.size() < GatewayLimits.MAX_RUNNING_EMBEDDINGS
+                        ? new LimitDecision.Granted(Budget.NONE, Budget.NONE)
+                        : new LimitDecision.Refused(
+                                Limit.CONCURRENT_SESSIONS, 0, Budget.NONE, Budget.NONE));
+    }
+
+    private void onDecision(Backlog backlog, Waiter<Slot> waiter, LimitDecision decision) {
+        Slot slot = waiter.item();
+        switch (decision) {
+            case LimitDecision.Granted _ when !backlog.waiting.contains(slot) -> settle(slot);
+            case LimitDecision.Granted _ -> {
+                backlog.queue.markServed(waiter, now());
+                dequeue(backlog, slot);
+                backlog.held.add(slot);
+                slot.renewedMillis = now();
+                slot.onGranted.run();
+            }
+            case LimitDecision.Refused refused when refused.limit() == Limit.TOKENS_PER_DAY ->
+                    refuse(backlog, slot, Problems.rateLimited(slot.tier, refused));
+            case LimitDecision.Refused _ -> {
+                backlog.fullLanes.add(waiter.lane());
+                refuseOverflow(backlog, slot);
+            }
+        }
+    }
+
+    /** Rejects the newest runs of the blocked run's workload, as far as they exceed the bounds. */
+    private void refuseOverflow(Backlog backlog, Slot blocked) {
+        boolean embeddings = blocked.owner.embeddings();
+        int maxWaiting =
+                embeddings ? GatewayLimits.MAX_WAITING_EMBEDDINGS : pool.maxWaitingGenerations();
+        List<Slot> lane =
+                backlog.waiting.stream()
+                        .filter(slot -> slot.quota.workload() == blocked.quota.workload())
+                        .toList();
+        int overflow =
+                Math.max(
+                        lane.size() - maxWaiting,
+                        queued.get() - GatewayLimits.MAX_WAITING_IN_ACCOUNT_QUEUES);
+        for (Slot slot : lane.reversed().subList(0, Math.clamp(overflow, 0, lane.size()))) {
+            String limit =
+                    embeddings
+                            ? GatewayLimits.MAX_RUNNING_EMBEDDINGS + " concurrent embeddings"
+                            : "%d concurrent requests for tier '%s'"
+                                    .formatted(slot.tier.concurrentSessions(), slot.tier.name());
+            int retryMillis = backlog.queue.retryAfterMillis(now());
+            refuse(backlog, slot, Problems.accountQueueFull(limit, retryMillis));
+        }
+    }
+
+    private void refuse(Backlog backlog, Slot slot, Problem problem) {
+        dequeue(backlog, slot);
+        slot.onRefused.accept(problem);
+    }
+
+    private void dequeue(Backlog backlog, Slot slot) {
+        if (backlog.waiting.remove(slot)) {
+            backlog.queue.removeIf(waiter -> waiter.item().equals(slot));
+            queued.decrementAndGet();
+            slot.queuePosition = 0;
+        }
+    }
+
+    /** Waits for a renewal in flight, which would otherwise take the slot again. */
+    private void settle(Slot slot) {
+        if (!slot.owner.embeddings()) {
+            Settlement settlement = new Settlement(slot.quota.id(), slot.owner.account(), false, 0);
+            var _ = slot.renewal.thenRun(() -> limiter().settle(settlement));
+        }
+    }
+
+    private void schedulePoll() {
+        if (!pollScheduled && !closed && !backlogs.isEmpty()) {
+            pollScheduled = true;
+            syncContext.schedule(
+                    this::poll, AdmissionController.POLL_MILLIS, TimeUnit.MILLISECONDS, timer);
+        }
+    }
+
+    private void poll() {
+        pollScheduled = false;
+        backlogs.values().removeIf(b -> !b.inPass && b.waiting.isEmpty() && b.held.isEmpty());
+        backlogs.forEach((owner, backlog) -> {
+            if (!owner.embeddings()) {
+                backlog.held.forEach(this::renewIfDue);
+                for (Slot slot : backlog.waiting) {
+                    slot.queuePosition = backlog.queue.position(w -> w.item().equals(slot));
+                }
+                startPass(backlog);
+            }
+        });
+        schedulePoll();
+    }
+
+    /**
+     * A renewal also tells a new leader about the slot. The run continues even if it is refused.
+     */
+    private void renewIfDue(Slot slot) {
+        if (slot.renewal.isDone() && now() - slot.renewedMillis >= RENEW_MILLIS) {
+            slot.renewedMillis = now();
+            slot.renewal = limiter().acquire(slot.quota);
+        }
+    }
+
+    private AccountLimiter limiter() {
+        return pool.accessControl().allowances();
+    }
+
+    private long now() {
+        return pool.time().monotonicMillis();
+    }
+}

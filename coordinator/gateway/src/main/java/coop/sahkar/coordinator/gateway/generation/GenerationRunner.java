@@ -1,0 +1,298 @@
+package coop.sahkar.coordinator.gateway.generation;
+
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.common.HmacSecret;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
+import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
+import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex;
+import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
+import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
+import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
+import coop.sahkar.coordinator.limits.Workload;
+import coop.sahkar.coordinator.state.ModelUsage;
+import coop.sahkar.model.capacity.Outages;
+import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RelayEndpoint;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.GenerateRequest;
+import io.grpc.Deadline;
+import java.security.SecureRandom;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Runs generations for HTTP and gRPC, from the request to the final event. Its {@link
+ * ConcurrencyLimiter} and then its {@link AdmissionController} decide when each may start.
+ * Thread-safe.
+ */
+public final class GenerationRunner implements AutoCloseable {
+    private final GatewayPool pool;
+    private final GatewayTimeouts timeouts;
+    private final ModelResolver models;
+    private final HeadChannels heads;
+    private final Time time;
+    private final ScheduledExecutorService timer;
+    private final ConcurrencyLimiter concurrency;
+    private final AdmissionController admission;
+    private final StandbyHeads standbys = new StandbyHeads(this);
+    private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
+    private final PrefixCacheIndex conversations =
+            new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS);
+    private final HmacSecret chatKey = HmacSecret.generate(new SecureRandom());
+    private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
+    private final CountDownLatch drained = new CountDownLatch(1);
+    private final PageVisibility visitors;
+    private final WorkerPseudonyms pseudonyms =
+            new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
+    private volatile boolean closing;
+
+    public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
+        this(pool, timeouts, new ModelResolver(pool, Map.of()), PageVisibility.POOL);
+    }
+
+    public GenerationRunner(
+            GatewayPool pool,
+            GatewayTimeouts timeouts,
+            ModelResolver models,
+            PageVisibility visitors) {
+        this.visitors = visitors;
+        this.models = models;
+        this.pool = pool;
+        this.time = pool.time();
+        this.timer = time.newScheduler("gateway-timer");
+        this.timeouts = timeouts.scaled(time);
+        this.heads = new HeadChannels(pool.transport(), time);
+        this.concurrency = new ConcurrencyLimiter(pool, timer);
+        this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
+    }
+
+    /**
+     * Starts a generation. Every outcome, including a rejection, is reported to the listener.
+     *
+     * @param caller the account used for fair queuing; its {@code served_by} list replaces the
+     *     request's
+     * @param deadline the caller's deadline; null for none
+     */
+    public void start(
+            GenerateRequest original,
+            Caller caller,
+            Workload workload,
+            @Nullable Deadline deadline,
+            GenerationListener listener) {
+        GenerateRequest request = resolve(original, caller);
+        GenerateRequest clamped =
+                RequestRules.clampToContext(request, contextLength(request.getModel(), caller));
+        GenerateRequest bounded =
+                RequestRules.withDefaultMaxTokens(clamped, pool.defaultMaxTokens());
+        GenerationRun run = new GenerationRun(this, bounded, caller, workload, deadline, listener);
+        Problem rejection = validate(request);
+        if (rejection == null) {
+            running.add(run);
+            pool.demand()
+                    .onStart(
+                            request.getModel(),
+                            request.hasKeepAliveMillis()
+                                    ? request.getKeepAliveMillis()
+                                    : ModelUsage.NO_KEEP_ALIVE);
+            run.start();
+        } else {
+            listener.onBegin(run);
+            run.fail(rejection);
+        }
+    }
+
+    /** Puts the model's id and the caller's {@code served_by} list into a request. */
+    private GenerateRequest resolve(GenerateRequest original, Caller caller) {
+        return original.toBuilder()
+                .setModel(models.resolveId(original.getModel()).orElse(original.getModel()))
+                .clearServedBy()
+                .addAllServedBy(caller.servedBy())
+                .build();
+    }
+
+    public GatewayPool pool() {
+        return pool;
+    }
+
+    public ModelResolver models() {
+        return models;
+    }
+
+    /** The model's context length, capped by the caller's tier; 0 if unknown. */
+    public int contextLength(String model, Caller caller) {
+        int context = pool.contextLength(model);
+        int tierLimit = caller.tier().contextTokens();
+        return tierLimit == 0 || context == 0 ? context : Math.min(context, tierLimit);
+    }
+
+    private @Nullable Problem validate(GenerateRequest request) {
+        Problem problem = RequestRules.check(request);
+        if (problem == null) {
+            problem = RequestRules.checkTask(request, pool.task(request.getModel()));
+        }
+        if (problem == null && request.hasResume()) {
+            problem =
+                    ResumePoints.validate(
+                            request.getResume(),
+                            request.getServedByList(),
+                            pool.verifyTicket(request.getResume().getPoint().getTicket()));
+        }
+        if (problem != null) {
+            return problem;
+        }
+        return closing ? Problems.coordinatorStopping() : null;
+    }
+
+    void onRunEnded(GenerationRun run, String modelId) {
+        if (running.remove(run)) {
+            pool.demand().onEnd(modelId);
+        }
+        admission.release(run);
+        signalIfDrained();
+    }
+
+    private void signalIfDrained() {
+        if (closing && running.isEmpty()) {
+            drained.countDown();
+        }
+    }
+
+    /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
+    @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
+        if (!isCacheable(request)) {
+            return null;
+        }
+        return PrefixReuse.of(
+                conversations,
+                caller.cacheOwner(),
+                PrefixHasher.of(chatKey, caller.cacheOwner(), request),
+                SharedPrefix.of(chatKey, caller, request),
+                pool.sessionCacheMillis(),
+                time.monotonicMillis());
+    }
+
+    /** Returns the share of a request's prompt that is probably in the prefix cache. */
+    public double cachedShare(Caller caller, GenerateRequest original) {
+        GenerateRequest request = resolve(original, caller);
+        return isCacheable(request)
+                ? PrefixReuse.cachedShare(
+                        conversations,
+                        PrefixHasher.of(chatKey, caller.cacheOwner(), request),
+                        SharedPrefix.of(chatKey, caller, request),
+                        time.monotonicMillis())
+                : 0;
+    }
+
+    private boolean isCacheable(GenerateRequest request) {
+        return pool.sessionCacheMillis() > 0
+                && !request.hasBatch()
+                && !request.getSampling().getEmbedding();
+    }
+
+    public Time time() {
+        return time;
+    }
+
+    ConcurrencyLimiter concurrency() {
+        return concurrency;
+    }
+
+    public AdmissionController admission() {
+        return admission;
+    }
+
+    StandbyHeads standbys() {
+        return standbys;
+    }
+
+    SessionSizer sizer() {
+        return sizer;
+    }
+
+    /** Returns a stage's {@code host:port}; for a relayed stage, this process's relay port. */
+    String address(RouteStage stage) {
+        return RelayEndpoint.read(stage.endpoint())
+                .flatMap(relayed -> pool.relayAddress(relayed.workerId()))
+                .map(local -> local.getAddress().getHostAddress() + ":" + local.getPort())
+                .orElse(stage.endpoint());
+    }
+
+    public GatewayTimeouts timeouts() {
+        return timeouts;
+    }
+
+    HeadChannels heads() {
+        return heads;
+    }
+
+    public ScheduledExecutorService timer() {
+        return timer;
+    }
+
+    /** Rejects new requests, lets running generations drain for a while, then ends them. */
+    @Override
+    public void close() {
+        closing = true;
+        concurrency.close();
+        admission.close();
+        signalIfDrained();
+        try {
+            // Real time, so that closing also ends on a paused clock.
+            var _ = drained.await(timeouts.drainMillis(), TimeUnit.MILLISECONDS);
+        } catch (InterruptedException _) {
+            Thread.currentThread().interrupt();
+        }
+        for (GenerationRun run : running) {
+            run.abandon(
+                    Problem.of(
+                            Problem.Kind.NOT_LEADER,
+                            "The coordinator stopped during the generation; send the request again."));
+        }
+        heads.close();
+        timer.shutdownNow();
+    }
+
+    /** The labels that visitors see instead of workers' ids. */
+    public WorkerPseudonyms pseudonyms() {
+        return pseudonyms;
+    }
+
+    boolean showsNames(Caller caller) {
+        return caller.authenticated() || caller.node() || visitors == PageVisibility.NAMES;
+    }
+
+    /**
+     * Returns an error as the caller may see it. Every error about a worker passes here before it
+     * is sent.
+     */
+    public Problem render(Problem problem, Caller caller) {
+        return showsNames(caller)
+                ? problem
+                : problem.reworded(MarkedText.of(pseudonyms.redact(problem.marked())));
+    }
+
+    coop.sahkar.proto.v1.Problem render(coop.sahkar.proto.v1.Problem problem, Caller caller) {
+        return Wire.toWire(render(Wire.fromWire(problem), caller));
+    }
+
+    /** Says which machines are missing, as far as the caller may know. */
+    String absences(Caller caller) {
+        return showsNames(caller) || visitors != PageVisibility.NOTHING
+                ? Outages.absences(pool.status(), showsNames(caller))
+                : "";
+    }
+}

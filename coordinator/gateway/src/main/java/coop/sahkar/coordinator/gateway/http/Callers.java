@@ -1,0 +1,102 @@
+package coop.sahkar.coordinator.gateway.http;
+
+import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.RequestHeaders;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.base.ApiKeyFormat;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import io.netty.util.AttributeKey;
+import java.util.List;
+import java.util.Objects;
+
+/** Stores a request's caller and visibility in its context, for HTTP and gRPC. */
+public final class Callers {
+    /** The header in which some SDKs send the API key. */
+    static final String API_KEY_HEADER = "x-api-key";
+
+    private static final AttributeKey<Caller> CALLER =
+            AttributeKey.valueOf(Callers.class, "CALLER");
+
+    private static final AttributeKey<ApiKeyAuthenticator> AUTHENTICATOR =
+            AttributeKey.valueOf(Callers.class, "AUTHENTICATOR");
+
+    private static final AttributeKey<PageVisibility> VISIBILITY =
+            AttributeKey.valueOf(Callers.class, "VISIBILITY");
+
+    private Callers() {}
+
+    /** Returns how much a request's caller may see; nothing before an interceptor has run. */
+    public static PageVisibility visibility(ServiceRequestContext context) {
+        return Objects.requireNonNullElse(context.attr(VISIBILITY), PageVisibility.NOTHING);
+    }
+
+    public static void setVisibility(ServiceRequestContext context, PageVisibility visibility) {
+        context.setAttr(VISIBILITY, visibility);
+    }
+
+    /** Marks the stored caller, if the request has one, as one of the pool's nodes. */
+    public static void markAsNode(ServiceRequestContext context) {
+        if (context.hasAttr(CALLER)) {
+            context.setAttr(CALLER, of(context).asNode());
+        }
+    }
+
+    /** Marks the stored caller, if the request has one, as a program on this machine. */
+    public static void markAsLocal(ServiceRequestContext context) {
+        if (context.hasAttr(CALLER)) {
+            context.setAttr(CALLER, of(context).asLocal());
+        }
+    }
+
+    /** Attaches the reason for the public record to the stored caller. */
+    public static void setReason(ServiceRequestContext context, String reason) {
+        context.setAttr(CALLER, of(context).withReason(reason));
+    }
+
+    /** Returns the caller of a request that has been authenticated. */
+    public static Caller of(ServiceRequestContext context) {
+        return Objects.requireNonNull(context.attr(CALLER), "the request was not authenticated");
+    }
+
+    /** Returns the hash of the API key that a request carries. */
+    public static String keyHash(ServiceRequestContext context) {
+        RequestHeaders headers = context.request().headers();
+        return ApiKeyFormat.hash(
+                ApiKeyAuthenticator.presentedKey(
+                        headers.get(HttpHeaderNames.AUTHORIZATION), headers.get(API_KEY_HEADER)));
+    }
+
+    /** Authenticates a request and, on success, stores its caller. */
+    public static ApiKeyAuthenticator.Result authenticate(
+            ApiKeyAuthenticator authenticator, ServiceRequestContext context) {
+        RequestHeaders headers = context.request().headers();
+        ApiKeyAuthenticator.Result result =
+                authenticator.authenticate(
+                        headers.get(HttpHeaderNames.AUTHORIZATION),
+                        headers.get(API_KEY_HEADER),
+                        context.clientAddress());
+        if (result instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
+            context.setAttr(CALLER, caller);
+            context.setAttr(AUTHENTICATOR, authenticator);
+        }
+        return result;
+    }
+
+    /**
+     * Narrows the stored caller's {@code served_by} list.
+     *
+     * @throws InvalidRequestException if the list is invalid, or no account is left
+     */
+    static void restrict(ServiceRequestContext context, List<String> servedBy) {
+        switch (Objects.requireNonNull(context.attr(AUTHENTICATOR))
+                .restrict(of(context), servedBy)) {
+            case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
+                    context.setAttr(CALLER, caller);
+            case ApiKeyAuthenticator.Result.Refused(var problem) ->
+                    throw new InvalidRequestException(problem);
+        }
+    }
+}

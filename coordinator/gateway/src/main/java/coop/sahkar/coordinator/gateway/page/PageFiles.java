@@ -1,0 +1,227 @@
+package coop.sahkar.coordinator.gateway.page;
+
+import com.linecorp.armeria.common.HttpData;
+import coop.sahkar.base.PoolStyle;
+import coop.sahkar.proto.Sha256;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.UncheckedIOException;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.util.HexFormat;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import java.util.zip.GZIPOutputStream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The static files of the web UI: the resources in this package and libraries from WebJars. All are
+ * read and compressed once. Their URLs contain a digest of all files, so browsers can cache them
+ * indefinitely.
+ */
+public final class PageFiles {
+    /** The HTML page that references all other files. */
+    private static final String SHELL = "index.html";
+
+    private static final String STYLE = "page.css";
+
+    private static final String DIGEST_PLACEHOLDER = "{digest}";
+
+    /**
+     * Replaced with preload links; without them a browser discovers each module only from its
+     * importer.
+     */
+    private static final String PRELOAD_PLACEHOLDER = "<!-- modules -->";
+
+    private static final String PRELOAD_LINK =
+            "<link rel=\"modulepreload\" href=\"page/" + DIGEST_PLACEHOLDER + "/%s\" />";
+
+    private static final int DIGEST_BYTES = 8;
+
+    private static final String[] APP_FILES = {
+        "about.js",
+        "api.js",
+        "app.js",
+        "capacity.js",
+        "chart.js",
+        "chat.js",
+        "chats.js",
+        "completion.js",
+        "composer.js",
+        "images.js",
+        "controls.js",
+        "database.js",
+        "formulas.js",
+        "i18n.js",
+        "install.js",
+        "invite.js",
+        "join.js",
+        "lib.js",
+        "machines.js",
+        "markdown.js",
+        "membership.js",
+        "message.js",
+        "pool.js",
+        "recovery.js",
+        "requests.js",
+        "response.js",
+        "ring.js",
+        "sampling.js",
+        "seed.js",
+        "served-by.js",
+        "sidebar.js",
+        "sign-in.js",
+        "signing.js",
+        "translations.js",
+    };
+
+    /** The modules of the pages that app.js imports on first use. They are not preloaded. */
+    private static final String[] LAZY_FILES = {
+        "account.js",
+        "checklist.js",
+        "contributors.js",
+        "devices.js",
+        "findings.js",
+        "governance.js",
+        "invitations.js",
+        "keys.js",
+        "members.js",
+        "models.js",
+        "motion.js",
+        "operate.js",
+        "policy.js",
+        "proposal.js",
+        "qr.js",
+        "record-entry.js",
+        "record.js",
+        "snippets.js",
+        "tabs.js",
+    };
+
+    private static final String NPM = "org.webjars.npm";
+
+    private static final List<WebJarFile> LIBRARIES =
+            List.of(
+                    new WebJarFile("preact.js", NPM, "preact", "dist/preact.min.umd.js"),
+                    new WebJarFile("hooks.js", NPM, "preact", "hooks/dist/hooks.umd.js"),
+                    new WebJarFile("marked.js", NPM, "marked", "lib/marked.umd.js"),
+                    new WebJarFile("purify.js", NPM, "dompurify", "dist/purify.min.js"),
+                    new WebJarFile("katex.js", NPM, "katex", "dist/katex.min.js"),
+                    new WebJarFile(
+                            "highlight.js", "org.webjars", "highlightjs", "highlight.min.js"));
+
+    private final Map<String, PageFile> files;
+    private final String digest;
+    private final PageFile shell;
+
+    /** A file in a WebJar and the name under which it is served. */
+    private record WebJarFile(String name, String group, String jar, String path) {}
+
+    /**
+     * A file to serve.
+     *
+     * @param type its content type
+     */
+    public record PageFile(String type, HttpData plain, HttpData gzipped) {}
+
+    private PageFiles(Map<String, PageFile> files, String digest, PageFile shell) {
+        this.files = files;
+        this.digest = digest;
+        this.shell = shell;
+    }
+
+    /** Reads and compresses all files. */
+    public static PageFiles read() {
+        Map<String, byte[]> all = new LinkedHashMap<>();
+        Stream.of(APP_FILES, LAZY_FILES)
+                .flatMap(Stream::of)
+                .forEach(name -> all.put(name, bytes(name)));
+        String style = PoolStyle.colours() + new String(bytes(STYLE), StandardCharsets.UTF_8);
+        all.put(STYLE, style.getBytes(StandardCharsets.UTF_8));
+        LIBRARIES.forEach(library -> all.put(library.name(), bytes(library)));
+        byte[] page = bytes(SHELL);
+        MessageDigest hash = Sha256.newDigest();
+        all.values().forEach(hash::update);
+        String digest = HexFormat.of().formatHex(hash.digest(page), 0, DIGEST_BYTES);
+        String modules =
+                Stream.of(APP_FILES).map(PRELOAD_LINK::formatted).collect(Collectors.joining());
+
+        String shell =
+                new String(page, StandardCharsets.UTF_8)
+                        .replace(PRELOAD_PLACEHOLDER, modules)
+                        .replace(DIGEST_PLACEHOLDER, digest);
+        Map<String, PageFile> files = new LinkedHashMap<>();
+        all.forEach((name, bytes) -> files.put(name, file(name, bytes)));
+        return new PageFiles(files, digest, file(SHELL, shell.getBytes(StandardCharsets.UTF_8)));
+    }
+
+    /** Returns the HTML page. */
+    public PageFile shell() {
+        return shell;
+    }
+
+    /** Returns the digest of all files, which is part of their URLs. */
+    public String digest() {
+        return digest;
+    }
+
+    /** Returns a script or stylesheet by name, or null if there is none. */
+    public @Nullable PageFile file(String name) {
+        return files.get(name);
+    }
+
+    private static PageFile file(String name, byte[] plain) {
+        String type =
+                switch (name.substring(name.lastIndexOf('.'))) {
+                    case ".js" -> "text/javascript; charset=utf-8";
+                    case ".css" -> "text/css; charset=utf-8";
+                    default -> "text/html; charset=utf-8";
+                };
+        return new PageFile(type, HttpData.wrap(plain), HttpData.wrap(gzipped(plain)));
+    }
+
+    private static byte[] bytes(WebJarFile library) {
+        Properties jar = new Properties();
+        String pomPath =
+                "/META-INF/maven/%s/%s/pom.properties".formatted(library.group(), library.jar());
+        try (InputStream stream = open(pomPath)) {
+            jar.load(stream);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        return bytes(
+                "/META-INF/resources/webjars/%s/%s/%s"
+                        .formatted(library.jar(), jar.getProperty("version"), library.path()));
+    }
+
+    private static byte[] bytes(String resource) {
+        try (InputStream stream = open(resource)) {
+            return stream.readAllBytes();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private static InputStream open(String resource) {
+        InputStream stream = PageFiles.class.getResourceAsStream(resource);
+        if (stream == null) {
+            throw new IllegalStateException("the distribution lacks " + resource);
+        }
+        return stream;
+    }
+
+    private static byte[] gzipped(byte[] plain) {
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        try (GZIPOutputStream gzip = new GZIPOutputStream(bytes)) {
+            gzip.write(plain);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        return bytes.toByteArray();
+    }
+}

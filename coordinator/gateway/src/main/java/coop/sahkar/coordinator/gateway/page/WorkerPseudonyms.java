@@ -1,0 +1,110 @@
+package coop.sahkar.coordinator.gateway.page;
+
+import coop.sahkar.coordinator.common.HmacSecret;
+import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.Mention;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RepairStatus;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.nio.charset.StandardCharsets;
+import java.util.HexFormat;
+import java.util.List;
+
+/**
+ * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
+ * so that viewers can follow a worker.
+ */
+public final class WorkerPseudonyms {
+    private static final int PSEUDONYM_BYTES = 4;
+
+    private static final String FOR_MEMBERS = "members can see the reason";
+
+    private final HmacSecret secret;
+
+    /**
+     * Creates pseudonyms keyed by a secret.
+     *
+     * @param secret generated at each start; without it, names could be found by brute force
+     */
+    public WorkerPseudonyms(HmacSecret secret) {
+        this.secret = secret;
+    }
+
+    /** Returns a worker's pseudonym: eight hexadecimal digits. */
+    public String pseudonym(String workerId) {
+        byte[] hash = secret.newMac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
+        return HexFormat.of().formatHex(hash, 0, PSEUDONYM_BYTES);
+    }
+
+    /** Returns the worker's name or its pseudonym, depending on the viewer's visibility. */
+    public String displayName(String workerId, PageVisibility visibility) {
+        return visibility == PageVisibility.NAMES ? workerId : pseudonym(workerId);
+    }
+
+    /** Returns a message with labels instead of worker ids, and without workers' own reports. */
+    public String redact(MarkedText text) {
+        return text.anonymized(this::pseudonym);
+    }
+
+    private String redact(String text, List<Mention> mentions) {
+        return redact(Wire.fromWire(text, mentions));
+    }
+
+    /** Returns a model's status without worker names and sources. */
+    public ModelStatus redact(ModelStatus model) {
+        return model.toBuilder()
+                .setExplanation(redact(model.getExplanation(), model.getExplanationMentionsList()))
+                .clearExplanationMentions()
+                .clearSources()
+                .build();
+    }
+
+    /** Returns a model's coverage without worker names, or messages that may contain them. */
+    public ModelCoverage redact(ModelCoverage model) {
+        ModelCoverage.Builder redacted =
+                model.toBuilder()
+                        .setExplanation(
+                                redact(model.getExplanation(), model.getExplanationMentionsList()))
+                        .clearExplanationMentions()
+                        .setFault(model.getFault().isEmpty() ? "" : FOR_MEMBERS);
+        if (!model.getCopy().getProblem().isEmpty()) {
+            redacted.getCopyBuilder().setProblem("the coordinator's log has the reason");
+        }
+        return redacted.build();
+    }
+
+    /** Returns the status without worker names, addresses, or messages that may contain them. */
+    public PoolStatus redact(PoolStatus status) {
+        PoolStatus.Builder redacted = status.toBuilder();
+        for (WorkerStatus.Builder worker : redacted.getWorkersBuilderList()) {
+            var hello = worker.getHelloBuilder();
+            hello.setWorkerId(pseudonym(hello.getWorkerId()))
+                    .clearEndpoint()
+                    .clearOwner()
+                    .clearName();
+            worker.clearTerms().setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
+            worker.getLatenciesBuilderList()
+                    .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
+            worker.getShardsBuilderList()
+                    .forEach(shard ->
+                            shard.clearFailure().clearDraftProblem().clearProjectorProblem());
+            for (var shard : worker.getAssignedBuilderList()) {
+                shard.clearSources();
+                if (shard.hasDraft()) {
+                    shard.getDraftBuilder().clearSources();
+                }
+            }
+        }
+        for (RepairStatus.Builder repair : redacted.getRepairsBuilder().getLastBuilderList()) {
+            var lost = repair.getLostWorkersList().stream().map(this::pseudonym).toList();
+            repair.clearLostWorkers().addAllLostWorkers(lost).clearCause();
+        }
+        redacted.clearModels()
+                .addAllModels(status.getModelsList().stream().map(this::redact).toList());
+        redacted.getAuditsBuilder().clearLastOpen();
+        return redacted.build();
+    }
+}

@@ -1,0 +1,359 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.base.datafolder.CaBootstrap;
+import coop.sahkar.base.datafolder.HostKey;
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.FakeWorker;
+import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.gateway.core.DownloadSource;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Joining;
+import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.NodeTls;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.FinishReason;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.HeadGrpc;
+import coop.sahkar.proto.v1.IdentityGrpc;
+import coop.sahkar.proto.v1.ModelsGrpc;
+import coop.sahkar.proto.v1.PublishRequest;
+import coop.sahkar.proto.v1.ReachGrpc;
+import coop.sahkar.proto.v1.RouteStageMessage;
+import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.proto.v1.SpanMessage;
+import coop.sahkar.proto.v1.Started;
+import coop.sahkar.proto.v1.TokenRequest;
+import coop.sahkar.proto.v1.WhoReply;
+import coop.sahkar.proto.v1.WhoRequest;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.stub.ServerCallStreamObserver;
+import io.grpc.stub.StreamObserver;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
+import tools.jackson.databind.JsonNode;
+
+/**
+ * A real coordinator with a model on two fake workers, an account of each role, and open proposals.
+ * Every name and address that visitors must not see is in {@link #hidden}.
+ */
+final class AccessTestPool implements AutoCloseable {
+    static final String MODEL = "tiny";
+    static final String OPERATOR = "quokka";
+    static final String MEMBER = "narwhal";
+    static final String GUEST = "axolotl";
+    static final List<String> WORKERS = List.of("attic-ibex", "cellar-okapi");
+
+    /** Lost workers are not waited for. */
+    private static final GatewayTimeouts TIMEOUTS =
+            new GatewayTimeouts(60_000, 30_000, 60_000, 0, 0, 0, 1, 5_000, 5_000, 1);
+
+    /** How the workers respond to a generation. */
+    enum HeadBehaviour {
+        SERVES,
+        REPORTS_A_LOST_WORKER,
+        DROPS_THE_CONNECTION
+    }
+
+    /** The credentials that a caller presents. */
+    enum Sender {
+        VISITOR,
+        REVOKED_KEY,
+        SERVICE,
+        GUEST,
+        MEMBER,
+        /** A member's key that the operator issued. */
+        ISSUED_KEY,
+        OPERATOR,
+        HOST_KEY,
+        WORKER_NODE,
+        PUBLISHER_NODE,
+        COORDINATOR_NODE,
+        REVOKED_NODE
+    }
+
+    final List<String> hidden = new CopyOnWriteArrayList<>(WORKERS);
+    final List<FakeWorker> workers = new ArrayList<>();
+    volatile HeadBehaviour heads = HeadBehaviour.SERVES;
+
+    private final ManualTime time =
+            new ManualTime(Instant.now(), TestDefaults.TIMEOUT_FACTOR).resume();
+    private final List<AutoCloseable> resources = new ArrayList<>(List.of(time));
+    private final Map<Sender, String> keys = new HashMap<>();
+    private final Map<Sender, Transport> transports = new HashMap<>();
+    private final Map<Sender, OperationClient> clients = new HashMap<>();
+    private final List<RouteStageMessage> route = new CopyOnWriteArrayList<>();
+    private final Path directory;
+    private final Coordinator coordinator;
+    private final Gateway gateway;
+    private final Transport user;
+
+    AccessTestPool(Path directory, boolean tls) throws Exception {
+        this.directory = directory;
+        Path data = directory.resolve("c1");
+        if (tls) {
+            NodeFolder folder =
+                    CaBootstrap.create(
+                            data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
+            transports.put(Sender.COORDINATOR_NODE, transport(folder.credentials().orElseThrow()));
+        }
+        user = tls ? Transport.trusting(data.resolve("tls/ca.pem")) : Transport.OPEN;
+        coordinator = closeLater(Coordinator.start(CoordinatorOptions.single("c1", data), time));
+        gateway = gateway(GatewayOptions.defaults());
+        coordinator.announce("127.0.0.1:" + gateway.port());
+        advanceUntil(() -> state().cluster().level() == FeatureLevel.SUPPORTED);
+        keys.put(Sender.HOST_KEY, HostKey.read(data).orElseThrow());
+        createAccounts();
+        if (tls) {
+            transports.put(Sender.WORKER_NODE, join(Role.WORKER, "shed-tapir"));
+            transports.put(Sender.PUBLISHER_NODE, join(Role.CLIENT, "desk-lemur"));
+            transports.put(Sender.REVOKED_NODE, join(Role.WORKER, "barn-gecko"));
+            hidden.addAll(List.of("shed-tapir", "desk-lemur"));
+        }
+        for (String id : WORKERS) {
+            startWorker(id, tls ? join(Role.WORKER, id) : Transport.OPEN);
+        }
+        publishModel();
+    }
+
+    private <T extends AutoCloseable> T closeLater(T resource) {
+        resources.add(resource);
+        return resource;
+    }
+
+    PoolState state() {
+        return coordinator.accessControl().accounts().localState();
+    }
+
+    void advanceUntil(Callable<Boolean> condition) {
+        await().pollInterval(Duration.ofMillis(20))
+                .until(() -> {
+                    time.advance(Duration.ofMillis(200));
+                    return condition.call();
+                });
+    }
+
+    boolean modelIsReady() {
+        return coordinator.models().getFirst().getReady();
+    }
+
+    /** Starts a further gateway of the coordinator, with the installer's routes. */
+    Gateway gateway(GatewayOptions options) {
+        Path empty = directory.resolve("distribution");
+        DownloadSource downloads =
+                new DownloadSource(empty, empty, directory.resolve("cache"), "1", Optional.empty());
+        GatewayPool pool = coordinator;
+        return closeLater(
+                Gateway.start(
+                        pool,
+                        options.withAddress("127.0.0.1", 0)
+                                .withDownloads(downloads)
+                                .withTimeouts(TIMEOUTS)));
+    }
+
+    OperationClient client(Sender sender, Gateway to) {
+        NodeTls coordinatorTls = coordinator.transport().tls().orElse(null);
+        return closeLater(
+                new OperationClient(
+                        to.url(),
+                        transports.getOrDefault(sender, user),
+                        coordinatorTls,
+                        keys.getOrDefault(sender, "none")));
+    }
+
+    /** Returns the sender's shared client. */
+    OperationClient client(Sender sender) {
+        return clients.computeIfAbsent(sender, _ -> newClient(sender));
+    }
+
+    OperationClient newClient(Sender sender) {
+        return client(sender, gateway);
+    }
+
+    /**
+     * Returns the id of a revoked key of the sender's account, which the sender may revoke again.
+     */
+    String spareKeyId(Sender sender) {
+        String name = sender == Sender.GUEST ? GUEST : MEMBER;
+        var accounts = state().accounts();
+        return accounts.keysOf(accounts.findByName(name).orElseThrow().id()).stream()
+                .filter(key -> !key.isActive())
+                .findFirst()
+                .orElseThrow()
+                .id();
+    }
+
+    void set(String name, String value) {
+        client(Sender.HOST_KEY)
+                .ok("POST", "/v1/policy/settings", Map.of("settings", Map.of(name, value)));
+    }
+
+    private void createAccounts() {
+        set("signup.open", "on");
+        for (String tier : state().accounts().access().tiers().keySet()) {
+            set("tiers.%s.requests_per_minute".formatted(tier), "0");
+        }
+        hidden.addAll(List.of(OPERATOR, MEMBER, GUEST, "pangolin"));
+        keys.put(Sender.OPERATOR, issueKey(Sender.HOST_KEY, OPERATOR, "operator"));
+        keys.put(Sender.MEMBER, issueKey(Sender.HOST_KEY, MEMBER, "member"));
+        keys.put(Sender.SERVICE, issueKey(Sender.HOST_KEY, "pangolin", "service"));
+        keys.put(Sender.ISSUED_KEY, issueKey(Sender.OPERATOR, MEMBER, "member"));
+        JsonNode guest = client(Sender.VISITOR).ok("POST", "/v1/signup", Map.of("name", GUEST));
+        keys.put(Sender.GUEST, guest.get("key").stringValue());
+        for (Sender owner : List.of(Sender.GUEST, Sender.MEMBER)) {
+            JsonNode spare = client(owner).ok("POST", "/v1/account/keys", Map.of());
+            client(owner).ok("DELETE", "/v1/keys/" + spare.get("id").stringValue(), Map.of());
+            keys.put(Sender.REVOKED_KEY, spare.get("key").stringValue());
+        }
+        OperationClient member = client(Sender.MEMBER);
+        member.ok(
+                "POST",
+                "/v1/proposals",
+                Map.of("why", "cheaper", "changes", Map.of("ledger.answer_price_micros", "7")));
+        member.ok(
+                "POST",
+                "/v1/proposals",
+                Map.of("why", "axolotl helps", "kind", "admit", "subject", GUEST));
+    }
+
+    private String issueKey(Sender issuer, String account, String role) {
+        return client(issuer)
+                .ok("POST", "/v1/keys", Map.of("account", account, "role", role))
+                .get("secret")
+                .stringValue();
+    }
+
+    private Transport transport(Credentials credentials) {
+        return Transport.of(new NodeTls(credentials, time::unixMillis));
+    }
+
+    private Transport join(Role role, String id) throws Exception {
+        TokenRequest request =
+                TokenRequest.newBuilder().setRole(role.toWire()).setUses(1).setMinutes(60).build();
+        byte[] secret =
+                IdentityGrpc.newBlockingStub(client(Sender.COORDINATOR_NODE).channel())
+                        .issueToken(request)
+                        .getSecret()
+                        .toByteArray();
+        JoinToken token =
+                JoinToken.of(
+                        List.of("127.0.0.1:" + gateway.port()),
+                        coordinator.transport().tls().orElseThrow().credentials().authority(),
+                        secret,
+                        role);
+        return transport(
+                new Joining(NodeFolder.in(directory.resolve(id)), time).join(token, id, List.of()));
+    }
+
+    private void startWorker(String id, Transport transport) throws Exception {
+        NettyServerBuilder builder =
+                NettyServerBuilder.forAddress(
+                                new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
+                        .addService(new Head())
+                        .addService(
+                                new ReachGrpc.ReachImplBase() {
+                                    @Override
+                                    public void who(
+                                            WhoRequest request, StreamObserver<WhoReply> out) {
+                                        out.onNext(WhoReply.newBuilder().setWorkerId(id).build());
+                                        out.onCompleted();
+                                    }
+                                });
+        transport.tls().ifPresent(tls -> builder.sslContext(tls.serving(PeerRule.MEMBER)));
+        var server = builder.build().start();
+        resources.add(server::shutdownNow);
+        String endpoint = "127.0.0.1:" + server.getPort();
+        String name = "Wombat" + workers.size();
+        hidden.addAll(List.of(endpoint, name));
+        int first = 3 * workers.size();
+        route.add(
+                RouteStageMessage.newBuilder()
+                        .setWorkerId(id)
+                        .setEndpoint(endpoint)
+                        .setSpan(SpanMessage.newBuilder().setFirst(first).setEnd(first + 3))
+                        .build());
+        var channel = transport.to("127.0.0.1:" + gateway.port(), PeerRule.COORDINATOR).build();
+        resources.add(channel::shutdownNow);
+        workers.add(
+                new FakeWorker(
+                        channel,
+                        FakeWorker.hello(id).setEndpoint(endpoint).setName(name).setOwner(MEMBER),
+                        false));
+    }
+
+    private void publishModel() throws Exception {
+        ServerSocket source =
+                closeLater(new ServerSocket(0, 1_000, InetAddress.getLoopbackAddress()));
+        String address = "127.0.0.1:" + source.getLocalPort();
+        hidden.add(address);
+        var _ =
+                ModelsGrpc.newBlockingStub(client(Sender.COORDINATOR_NODE).channel())
+                        .publish(
+                                PublishRequest.newBuilder()
+                                        .setManifest(Fixtures.manifest(MODEL, 6))
+                                        .addSources("http://" + address + "/tiny.gguf")
+                                        .setMinStages(WORKERS.size())
+                                        .build());
+        advanceUntil(this::modelIsReady);
+    }
+
+    private final class Head extends HeadGrpc.HeadImplBase {
+        @Override
+        public void run(RunRequest request, StreamObserver<GenerationEvent> out) {
+            var call = new ScriptedHead.Call((ServerCallStreamObserver<GenerationEvent>) out);
+            Started.Builder started =
+                    Started.newBuilder()
+                            .setModelId(coordinator.models().getFirst().getModelId())
+                            .setPromptTokens(ScriptedHead.PROMPT_TOKENS)
+                            .addAllRoute(route);
+            out.onNext(GenerationEvent.newBuilder().setStarted(started).build());
+            switch (heads) {
+                case SERVES -> {
+                    call.token(0, "hello");
+                    call.finished(FinishReason.FINISH_REASON_STOP, 1);
+                }
+                case REPORTS_A_LOST_WORKER -> call.failWithoutSpare(WORKERS.getLast());
+                case DROPS_THE_CONNECTION ->
+                        out.onError(
+                                Status.UNAVAILABLE
+                                        .withDescription("reset: " + route.getLast().getEndpoint())
+                                        .asRuntimeException());
+            }
+        }
+    }
+
+    @Override
+    public void close() {
+        for (AutoCloseable resource : resources.reversed()) {
+            try {
+                resource.close();
+            } catch (Exception e) {
+                throw new AssertionError(e);
+            }
+        }
+    }
+}

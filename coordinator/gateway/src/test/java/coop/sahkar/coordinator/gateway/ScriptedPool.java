@@ -1,0 +1,404 @@
+package coop.sahkar.coordinator.gateway;
+
+import coop.sahkar.base.ApiKeyFormat;
+import coop.sahkar.coordinator.FakeLog;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.gateway.core.StubGatewayPool;
+import coop.sahkar.coordinator.limits.LocalAccountLimiter;
+import coop.sahkar.coordinator.routing.PreferredStage;
+import coop.sahkar.coordinator.routing.RepairLog;
+import coop.sahkar.coordinator.routing.RepairQuery;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerStatus;
+import io.grpc.BindableService;
+import java.security.KeyPair;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CopyOnWriteArraySet;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A fake pool of scripted heads, each a single-stage route. It selects the first head that the
+ * query does not avoid.
+ */
+public final class ScriptedPool extends StubGatewayPool implements RouteSelector, RouteRepairer {
+    private volatile RepairLog repairLog;
+
+    public static final String NAME = "tiny-Q8_0";
+    public static final String MODEL = NAME + "@" + "0123456789abcdef".repeat(4);
+
+    /** Maximum positions per session. */
+    public static final int CONTEXT_LENGTH = 512;
+
+    /** The token limit of a request that sets no {@code max_tokens}. */
+    static final int DEFAULT_MAX_TOKENS = 200;
+
+    /** A recorded route selection request. */
+    public record Selection(
+            String model,
+            int positions,
+            Set<String> avoid,
+            @Nullable SessionId session,
+            int epoch) {}
+
+    /** The id of the only worker in the pool status. */
+    public static final String DONOR = "ashas-laptop";
+
+    /** The API key of this machine's operator. */
+    public static final String HOST_KEY = ApiKeyFormat.PREFIX + "0".repeat(48);
+
+    final FakeLog log = new FakeLog();
+    private final Time time;
+    private final AccessControl accessControl;
+
+    final RecordingUsageService usage = new RecordingUsageService();
+    final Map<String, String> endpoints = new LinkedHashMap<>();
+    public final List<Selection> selections = new CopyOnWriteArrayList<>();
+    volatile List<String> preferredWorkers = List.of();
+    public volatile boolean readsImages;
+    public final List<Integer> released = new CopyOnWriteArrayList<>();
+    volatile ModelTask task = ModelTask.GENERATION;
+    final List<String> modelFailures = new CopyOnWriteArrayList<>();
+    final Set<String> gone = new CopyOnWriteArraySet<>();
+    public volatile @Nullable Problem refusal;
+
+    /** Replaces {@link #refusal} for requests with a {@code served_by} list. */
+    public volatile @Nullable Problem restrictedRefusal;
+
+    /** The workers have no room for a session with more expected tokens. */
+    public volatile int freeKvCells;
+
+    /** The key that signs tickets; null disables signing. */
+    public volatile @Nullable KeyPair signer;
+
+    volatile RouteOutlook outlook;
+    public volatile boolean ready;
+
+    /**
+     * Whether tickets grant the requested positions, as real ones do, instead of {@link
+     * #CONTEXT_LENGTH}.
+     */
+    public volatile boolean exactTickets;
+
+    public volatile int maxConcurrent;
+    public volatile int maxWaiting;
+    public volatile int waitMillis;
+    public volatile int contextLength = CONTEXT_LENGTH;
+    public volatile int sessionCacheMillis;
+    public volatile long sunsetAtMillis;
+
+    /** The names of the published models. */
+    volatile List<String> names;
+
+    /** Transforms the default pool status. */
+    volatile UnaryOperator<PoolStatus> status;
+
+    public ScriptedPool(Time time) {
+        this.time = time;
+        LocalAccountLimiter limiter =
+                new LocalAccountLimiter(log, time::monotonicMillis, time::unixMillis);
+        this.accessControl =
+                new AccessControl(
+                        new ApiKeyAuthenticator(log, ApiKeyFormat.hash(HOST_KEY)),
+                        limiter,
+                        new AccountService(log, new Random(1), time::unixMillis),
+                        () -> Optional.of(limiter.usage()));
+        reset();
+    }
+
+    /** Forgets all heads, accounts and recorded calls, and restores the initial settings. */
+    synchronized void reset() {
+        log.reset();
+        usage.reset();
+        repairLog = new RepairLog(() -> 0);
+        endpoints.clear();
+        selections.clear();
+        released.clear();
+        modelFailures.clear();
+        task = ModelTask.GENERATION;
+        gone.clear();
+        refusal = null;
+        restrictedRefusal = null;
+        freeKvCells = Integer.MAX_VALUE;
+        signer = null;
+        outlook = RouteOutlook.NONE;
+        ready = true;
+        exactTickets = false;
+        maxConcurrent = 8;
+        maxWaiting = 0;
+        waitMillis = 10_000;
+        contextLength = CONTEXT_LENGTH;
+        sessionCacheMillis = 0;
+        sunsetAtMillis = 0;
+        names = List.of(NAME);
+        status = UnaryOperator.identity();
+    }
+
+    @Override
+    public Time time() {
+        return time;
+    }
+
+    @Override
+    public UsageService usage() {
+        return usage;
+    }
+
+    @Override
+    public void modelFailed(String modelId, String cause) {
+        modelFailures.add(cause);
+    }
+
+    public synchronized void add(String worker, String endpoint) {
+        endpoints.put(worker, endpoint);
+    }
+
+    synchronized void remove(String worker) {
+        endpoints.remove(worker);
+    }
+
+    @Override
+    public synchronized RouteResult select(RouteQuery query) {
+        String model = query.model();
+        Set<String> avoid = query.avoid();
+        preferredWorkers = query.prefer().stream().map(PreferredStage::workerId).toList();
+        selections.add(
+                new Selection(model, query.positions(), avoid, query.session(), query.epoch()));
+        Problem refused = query.servedBy().isEmpty() ? refusal : restrictedRefusal;
+        if (refused != null) {
+            return new RouteResult.NoRoute(refused);
+        }
+        if (query.kv().expectedTokens() > freeKvCells) {
+            return noRoute(Problem.Kind.OVERLOADED, "The KV caches are full.");
+        }
+        if (modelsNamed(model).isEmpty()) {
+            return noRoute(Problem.Kind.MODEL_NOT_FOUND, "No model " + model + " is published.");
+        }
+        if (query.positions() > contextLength) {
+            return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
+        }
+        for (Map.Entry<String, String> head : endpoints.entrySet()) {
+            if (!avoid.contains(head.getKey())) {
+                return found(head.getKey(), head.getValue(), query);
+            }
+        }
+        return noRoute(
+                Problem.Kind.MODEL_INCOMPLETE, "No worker holds blocks [0, 6) of " + NAME + ".");
+    }
+
+    @Override
+    public RouteResult repair(RepairQuery query) {
+        RouteResult result = selectReplacement(query, query.lost());
+        if (query.headPolicy() == RepairQuery.HeadPolicy.PREFER_REPLACE) {
+            Set<String> without = new TreeSet<>(query.lost());
+            without.add(query.current().head().workerId());
+            RouteResult elsewhere = selectReplacement(query, without);
+            result = elsewhere instanceof RouteResult.Found ? elsewhere : result;
+        }
+        return result instanceof RouteResult.NoRoute(Problem problem, RouteOutlook _)
+                ? new RouteResult.NoRoute(problem, outlook)
+                : result;
+    }
+
+    private RouteResult selectReplacement(RepairQuery query, Set<String> avoid) {
+        Ticket current = query.current();
+        return select(
+                new RouteQuery(
+                        MODEL,
+                        current.maxPositions(),
+                        avoid,
+                        List.of(),
+                        current.session(),
+                        query.epoch() - 1,
+                        ""));
+    }
+
+    @Override
+    public AccessControl accessControl() {
+        return accessControl;
+    }
+
+    @Override
+    public RepairTracker repairLog() {
+        return repairLog;
+    }
+
+    @Override
+    public RouteRepairer repairs() {
+        return this;
+    }
+
+    @Override
+    public void release(Ticket ticket) {
+        released.add(ticket.epoch());
+    }
+
+    @Override
+    public boolean isGone(String workerId) {
+        return gone.contains(workerId);
+    }
+
+    private static RouteResult noRoute(Problem.Kind kind, String message) {
+        return new RouteResult.NoRoute(Problem.of(kind, message));
+    }
+
+    private RouteResult found(String worker, String endpoint, RouteQuery query) {
+        SessionId session = query.session();
+        Ticket ticket =
+                new Ticket(
+                        session == null ? new SessionId(1, 2) : session,
+                        query.epoch() + 1,
+                        MODEL,
+                        6,
+                        List.of(new RouteStage(worker, endpoint, new Span(0, 6))),
+                        "",
+                        exactTickets && query.positions() > 0 ? query.positions() : contextLength,
+                        Long.MAX_VALUE,
+                        1);
+        byte[] bytes = {1, 2, 3};
+        SealedTicket sealed = signTicket(ticket);
+        return new RouteResult.Found(
+                new SignedRoute(
+                        sealed == null
+                                ? new SealedTicket(ticket, bytes, new byte[] {4}, "key")
+                                : sealed));
+    }
+
+    @Override
+    public @Nullable SealedTicket signTicket(Ticket ticket) {
+        KeyPair key = signer;
+        return key == null ? null : Tickets.seal(ticket, "key", key.getPrivate());
+    }
+
+    @Override
+    public @Nullable Ticket verifyTicket(SignedTicket signed) {
+        KeyPair key = signer;
+        return key != null
+                        && Tickets.open(signed, _ -> key.getPublic(), time.unixMillis())
+                                instanceof Tickets.Valid(SealedTicket sealed)
+                ? sealed.ticket()
+                : null;
+    }
+
+    @Override
+    public RouteSelector routes() {
+        return this;
+    }
+
+    @Override
+    public List<ModelStatus> models() {
+        return names.stream().map(this::model).toList();
+    }
+
+    private ModelStatus model(String name) {
+        return ModelStatus.newBuilder()
+                .setModelId(MODEL.replace(NAME, name))
+                .setName(name)
+                .setContextLength(512)
+                .setReady(true)
+                .setHolders(1)
+                .setPublishedAtMillis(1_700_000_000_000L)
+                .setGoneAtMillis(sunsetAtMillis)
+                .build();
+    }
+
+    @Override
+    public PoolStatus status() {
+        return status.apply(
+                PoolStatus.newBuilder()
+                        .setCoordinatorId("c1")
+                        .setLeaderId(ready ? "c1" : "")
+                        .addWorkers(
+                                WorkerStatus.newBuilder()
+                                        .setPresent(true)
+                                        .setHello(
+                                                WorkerHello.newBuilder()
+                                                        .setWorkerId(DONOR)
+                                                        .setEndpoint("10.0.0.7:7400")))
+                        .build());
+    }
+
+    @Override
+    public boolean isReady() {
+        return ready;
+    }
+
+    @Override
+    public List<BindableService> services() {
+        return List.of();
+    }
+
+    @Override
+    public int maxConcurrentGenerations() {
+        return maxConcurrent;
+    }
+
+    @Override
+    public boolean readsImages(String modelId) {
+        return readsImages;
+    }
+
+    @Override
+    public ModelTask task(String modelId) {
+        return task;
+    }
+
+    @Override
+    public int contextLength(String model) {
+        return model.equals(MODEL) || model.equals(NAME) ? contextLength : 0;
+    }
+
+    @Override
+    public int maxWaitingGenerations() {
+        return maxWaiting;
+    }
+
+    @Override
+    public int maxWaitMillis() {
+        return waitMillis;
+    }
+
+    @Override
+    public int sessionCacheMillis() {
+        return sessionCacheMillis;
+    }
+
+    @Override
+    public long sunsetAtMillis(String model) {
+        return contextLength(model) == 0 ? 0 : sunsetAtMillis;
+    }
+
+    @Override
+    public int defaultMaxTokens() {
+        return DEFAULT_MAX_TOKENS;
+    }
+}

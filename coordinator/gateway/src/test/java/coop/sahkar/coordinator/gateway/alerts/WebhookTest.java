@@ -1,0 +1,59 @@
+package coop.sahkar.coordinator.gateway.alerts;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.sun.net.httpserver.HttpServer;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+
+class WebhookTest {
+    private static final String TEXT = "@everyone <!channel> ```[x](y) & \"आशा\"";
+
+    /** Returns the body that a server on this machine receives. */
+    private static String post(String path, int status) throws Exception {
+        HttpServer server =
+                HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        CompletableFuture<String> body = new CompletableFuture<>();
+        server.createContext(
+                "/",
+                exchange -> {
+                    body.complete(
+                            new String(
+                                    exchange.getRequestBody().readAllBytes(),
+                                    StandardCharsets.UTF_8));
+                    exchange.sendResponseHeaders(status, -1);
+                    exchange.close();
+                });
+        server.start();
+        try {
+            new Webhook(URI.create("http://127.0.0.1:" + server.getAddress().getPort() + path))
+                    .send(TEXT);
+            return body.join();
+        } finally {
+            server.stop(0);
+        }
+    }
+
+    @Test
+    void eachServiceGetsTheTextAsText() throws Exception {
+        assertThat(post("/topic", 200)).isEqualTo(TEXT);
+        assertThat(post("/api/webhooks/1/secret", 204))
+                .contains(
+                        "\"allowed_mentions\":{\"parse\":[]}",
+                        "\"```\\n@everyone <!channel> '''[x](y)");
+        assertThat(post("/services/T/B/secret", 200))
+                .contains("&lt;!channel&gt;", "&amp;", "\"mrkdwn\":false");
+    }
+
+    @Test
+    void aRefusalIsAnErrorWithoutTheSecret() {
+        assertThatThrownBy(() -> post("/secret", 404)).hasMessage("HTTP 404");
+        assertThat(new Webhook(URI.create("https://example.org/secret")).toString())
+                .doesNotContain("secret");
+    }
+}

@@ -1,0 +1,4 @@
+@NullMarked
+package coop.sahkar.coordinator.gateway.page;
+
+import org.jspecify.annotations.NullMarked;

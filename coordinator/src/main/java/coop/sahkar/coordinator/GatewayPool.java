@@ -1,0 +1,193 @@
+package coop.sahkar.coordinator;
+
+import coop.sahkar.base.ModelNames;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.InvitationService;
+import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.operator.AdoptedModels;
+import coop.sahkar.coordinator.routing.ModelDemand;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.record.Checkpoint;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.SignedTicket;
+import io.grpc.BindableService;
+import java.net.InetSocketAddress;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.OptionalLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The gateway's view of its coordinator. Methods return from memory without blocking, unless
+ * documented otherwise.
+ */
+public interface GatewayPool {
+    /** Why a pool without TLS issues no join token. */
+    String NO_JOIN_TOKENS = "This pool has no certificates: a machine joins it without a token.";
+
+    /** The coordinator's clock and timeout factor. */
+    Time time();
+
+    /** Selects routes for new requests. */
+    RouteSelector routes();
+
+    /** Authenticates callers and tracks their rate limits. */
+    AccessControl accessControl();
+
+    /** Selects replacement routes for running generations. */
+    RouteRepairer repairs();
+
+    /** Records the repairs that the gateway starts, and those that succeed. */
+    RepairTracker repairLog();
+
+    /** Resolves payers and queue weights, and records usage. */
+    UsageService usage();
+
+    /** Counts of audit outcomes. */
+    AuditCounts auditCounts();
+
+    /** Reports that a request for a model hit a compute fault on every route. */
+    void modelFailed(String modelId, String cause);
+
+    /** Reports that a model completed a response. */
+    void modelResponded(String modelId);
+
+    /** Collects the requests that decide which models are loaded. */
+    ModelDemand demand();
+
+    /** How far a model, by id, has been loaded; empty unless it is loading. */
+    OptionalInt loadPercent(String modelId);
+
+    /** The policy's aliases, each with its models in the order of preference. */
+    Map<String, List<String>> aliases();
+
+    /** Every published model, by name. */
+    List<ModelStatus> models();
+
+    /**
+     * Returns the models that match {@code idOrName}: none, one, or several with the same name. See
+     * {@link ModelNames#match}.
+     */
+    default List<ModelStatus> modelsNamed(String idOrName) {
+        return ModelNames.match(
+                idOrName, models(), ModelStatus::getModelId, model -> !model.getNameIsTaken());
+    }
+
+    /** What the model with this id computes; generation if there is no such model. */
+    ModelTask task(String modelId);
+
+    /** True if the model with this id has a projector. */
+    boolean readsImages(String modelId);
+
+    PoolStatus status();
+
+    /** True if the coordinator knows a leader and has applied all committed entries. */
+    boolean isReady();
+
+    /** Free space on the disk that holds the coordinator's state; empty if it has no disk state. */
+    OptionalLong freeDiskBytes();
+
+    /** How this process connects to workers and authenticates peers. */
+    Transport transport();
+
+    /**
+     * Creates a one-line join token for one worker. Blocks on the Raft log.
+     *
+     * @throws IllegalArgumentException if the pool needs no join tokens
+     */
+    String createJoinToken(Actor issuer, int minutes);
+
+    /**
+     * Creates a join token for one node that then belongs to an account. Blocks on the Raft log.
+     *
+     * @throws IllegalArgumentException if the pool needs no join tokens
+     */
+    String createAccountToken(Actor owner, Role role, int minutes);
+
+    /** Creates, lists and revokes invitation links. */
+    default InvitationService invitations() {
+        return new InvitationService(accessControl().accounts(), transport(), time());
+    }
+
+    /** The coordinator's own gRPC services, served beside the gateway's. */
+    List<BindableService> services();
+
+    /**
+     * Returns the local address of a worker relayed by this coordinator; empty for other workers.
+     */
+    Optional<InetSocketAddress> relayAddress(String workerId);
+
+    /**
+     * Returns the ticket if a coordinator of the pool signed it, even if it expired recently;
+     * otherwise null.
+     */
+    @Nullable Ticket verifyTicket(SignedTicket signed);
+
+    /** Signs a ticket for resuming its session; null if no signing key is available. */
+    @Nullable SealedTicket signTicket(Ticket ticket);
+
+    /**
+     * Signs a version of the public record; empty if it has no entries or there is no signing key.
+     */
+    Optional<Checkpoint> checkpoint(MerkleLog record);
+
+    /** Publishes what the members adopt; empty if this pool cannot. */
+    Optional<AdoptedModels> adoptedModels();
+
+    /** The addresses of the pool's coordinators, as {@code host:port}. */
+    List<String> coordinators();
+
+    /**
+     * True if this coordinator has just started and the model's workers, which are probably still
+     * serving, have not reported yet.
+     *
+     * @param model the model's id or unique name
+     */
+    boolean isAwaitingWorkers(String model);
+
+    /**
+     * Returns the Unix time in milliseconds at which a model is withdrawn; 0 if none is scheduled.
+     *
+     * @param model the model's id or unique name
+     */
+    long sunsetAtMillis(String model);
+
+    /** The maximum number of generations running through this gateway. */
+    int maxConcurrentGenerations();
+
+    /** The maximum number of requests in the admission queue. */
+    int maxWaitingGenerations();
+
+    /** How long a request may wait in the admission queue. */
+    int maxWaitMillis();
+
+    /** The completion token limit for requests that set none. */
+    int defaultMaxTokens();
+
+    /**
+     * How long workers may cache a finished chat's session for its next turn; 0 disables caching.
+     */
+    int sessionCacheMillis();
+
+    /**
+     * Returns the maximum number of prompt and completion tokens in a session.
+     *
+     * @param model the model's id or unique name
+     * @return 0 if there is no such model
+     */
+    int contextLength(String model);
+}

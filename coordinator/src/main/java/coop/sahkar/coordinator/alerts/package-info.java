@@ -1,5 +1,0 @@
-/** Messages to the founder's webhook about outages, proposals and certificates. */
-@NullMarked
-package coop.sahkar.coordinator.alerts;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,324 @@
+package coop.sahkar.coordinator.copies;
+
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.copies.CopyRetention.Absence;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PublicationPhase;
+import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.store.piece.Cancellation;
+import coop.sahkar.model.store.piece.ManifestCodec;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.model.store.publish.PublishOptions;
+import coop.sahkar.model.store.publish.ServedCopy;
+import coop.sahkar.model.store.publish.StoredCopy;
+import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.v1.Manifest;
+import coop.sahkar.proto.v1.ModelCopy;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps a copy of each published file on a coordinator, and offers it to workers like a publisher
+ * that never exits. A file in a {@code --publish-from} folder is served in place. Copies are made
+ * one at a time on one thread, from a publisher, another coordinator or the workers.
+ *
+ * <p>A copy may be the only one, so it is deleted only if {@link CopyRetention} proves that its
+ * model was removed, or if it was replaced and its space is needed.
+ */
+public final class ModelCopies implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(ModelCopies.class);
+    private static final long TICK_MILLIS = 500;
+    private static final long RETRY_MILLIS = 60_000;
+
+    /** The disk space that copies leave free, for the log. */
+    private static final long RESERVED_BYTES = 1L << 30;
+
+    private final Coordinator coordinator;
+    private final Path folder;
+    private final long budgetBytes;
+    private final Supplier<List<String>> localFiles;
+    private final PublishOptions options;
+    private final ScheduledExecutorService thread;
+    private final Cancellation cancellation = new Cancellation();
+
+    /** These three are by model id. */
+    private final Map<String, ServedCopy> served = new ConcurrentHashMap<>();
+
+    private final Map<String, ModelCopy> states = new ConcurrentHashMap<>();
+    private final Map<String, Attempt> failures = new HashMap<>();
+
+    /** The publication times by model id when the folder was last compared with the state. */
+    private Map<String, Long> reconciled = Map.of("", 0L);
+
+    /** The size of the public record at that time, if a copy's model was absent; otherwise -1. */
+    private int undecidedAtSize = -1;
+
+    private final Set<String> reported = new HashSet<>();
+
+    /** A failed attempt is repeated after a while, or when the sources or the models change. */
+    private record Attempt(long atMillis, List<String> sources) {}
+
+    /**
+     * Starts copying.
+     *
+     * @param localFiles lists the GGUF files that may be served in place
+     * @param gateway the coordinator's own {@code host:port}
+     */
+    public ModelCopies(
+            Coordinator coordinator,
+            Path folder,
+            long budgetBytes,
+            Supplier<List<String>> localFiles,
+            String gateway) {
+        this.coordinator = coordinator;
+        this.folder = folder;
+        this.budgetBytes = budgetBytes;
+        this.localFiles = localFiles;
+        this.options =
+                PublishOptions.local(List.of(gateway), coordinator.time())
+                        .withTransport(coordinator.transport());
+        this.thread = coordinator.time().newScheduler("model-copies");
+        coordinator.setCopies(this::state);
+        var _ = thread.scheduleWithFixedDelay(this::tick, 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
+    }
+
+    private Optional<ModelCopy> state(String modelId) {
+        return Optional.ofNullable(models().get(modelId))
+                .filter(ModelCopies::needsCopy)
+                .map(_ -> states.getOrDefault(modelId, ModelCopy.getDefaultInstance()));
+    }
+
+    private Map<String, ModelRecord> models() {
+        return coordinator.pool().state().models();
+    }
+
+    /** A model that workers download from the web has a source already. */
+    private static boolean needsCopy(ModelRecord model) {
+        return !model.sources().stream().allMatch(ModelRecord::isWebSource);
+    }
+
+    private void tick() {
+        try {
+            PoolState state = coordinator.pool().state();
+            reconcileIfChanged(state);
+            for (ModelRecord model : state.models().values()) {
+                ServedCopy copy = served.get(model.id());
+                if (copy != null && !copy.isIntact()) {
+                    stopServing(model.id());
+                }
+                if (needsCopy(model) && !served.containsKey(model.id())) {
+                    copyIfDue(model, state);
+                }
+            }
+        } catch (InterruptedException | CancellationException _) {
+            LOG.debug("copying has stopped: the coordinator is shutting down");
+        } catch (RuntimeException e) {
+            LOG.error("keeping copies of the models failed and will be tried again", e);
+        }
+    }
+
+    private void stopServing(String modelId) {
+        states.remove(modelId);
+        Optional.ofNullable(served.remove(modelId)).ifPresent(ServedCopy::close);
+    }
+
+    private void reconcileIfChanged(PoolState state) {
+        Map<String, Long> published =
+                state.models().values().stream()
+                        .collect(Collectors.toMap(ModelRecord::id, ModelRecord::publishedAtMillis));
+        int recordSize = state.governance().record().size();
+        if (!published.equals(reconciled)) {
+            failures.clear();
+        } else if (undecidedAtSize < 0 || undecidedAtSize == recordSize) {
+            return;
+        }
+        reconciled = published;
+        undecidedAtSize = -1;
+        Stream.concat(served.keySet().stream(), states.keySet().stream())
+                .filter(id -> !published.containsKey(id))
+                .toList()
+                .forEach(this::stopServing);
+        for (StoredCopy copy : StoredCopy.list(folder)) {
+            try {
+                reconcile(copy, state);
+            } catch (IOException e) {
+                LOG.warn("{} cannot be updated: {}", copy.folder(), e.toString());
+            }
+        }
+    }
+
+    private void reconcile(StoredCopy copy, PoolState state) throws IOException {
+        ModelRecord model = state.models().get(copy.modelId());
+        if (model != null) {
+            markPublished(copy, model, state);
+            return;
+        }
+        Absence absence = retention(state).absence(copy);
+        if (absence == Absence.REMOVED) {
+            LOG.info("deleting the copy of {}, which was withdrawn", copy.shortId());
+            copy.delete();
+            return;
+        }
+        copy.markUnpublished();
+        if (absence == Absence.BEHIND) {
+            undecidedAtSize = state.governance().record().size();
+        } else {
+            CopyRetention.keep(copy);
+            if (reported.add(copy.modelId())) {
+                LOG.warn("{}", copy.advice());
+            }
+        }
+    }
+
+    private static void markPublished(StoredCopy copy, ModelRecord model, PoolState state)
+            throws IOException {
+        copy.markPublished(model.manifest().encoded().bytes());
+        retention(state).onPublished(copy, model.withdrawnAtMillis() != 0);
+    }
+
+    private static CopyRetention retention(PoolState state) {
+        return new CopyRetention(
+                state.governance().record(), state.cluster().restore().restoredAtMillis());
+    }
+
+    private void copyIfDue(ModelRecord model, PoolState pool) throws InterruptedException {
+        long now = coordinator.time().monotonicMillis();
+        List<String> sources = coordinator.sourcesOf(model.id());
+        Attempt last = failures.get(model.id());
+        if (last != null
+                && now - last.atMillis() < RETRY_MILLIS
+                && last.sources().containsAll(sources)) {
+            return;
+        }
+        ModelCopy.Builder state = ModelCopy.newBuilder().setBytesTotal(bytesOf(model));
+        try {
+            ServedCopy copy = copy(model, pool, sources);
+            served.put(model.id(), copy);
+            if (cancellation.isCancelled()) {
+                stopServing(model.id());
+            }
+            failures.remove(model.id());
+            state.setComplete(true).setBytesDone(state.getBytesTotal());
+        } catch (StoreException | IOException e) {
+            failures.put(model.id(), new Attempt(now, sources));
+            state.setProblem(
+                    sources.isEmpty() && e instanceof StoreException
+                            ? "no publisher and no online worker has it"
+                            : String.valueOf(e.getMessage()));
+            if (last == null && !sources.isEmpty()) {
+                LOG.warn("no copy of {} is kept: {}", model.manifest().name(), state.getProblem());
+            }
+        }
+        states.put(model.id(), state.build());
+    }
+
+    private ServedCopy copy(ModelRecord model, PoolState state, List<String> sources)
+            throws StoreException, IOException, InterruptedException {
+        ModelManifest manifest =
+                ManifestCodec.decode(Manifest.parseFrom(model.manifest().encoded().bytes()));
+        Path own = folder.resolve(model.id());
+        if (!Files.exists(own)) {
+            for (String file : localFiles.get()) {
+                Optional<ServedCopy> inPlace =
+                        ServedCopy.inPlace(manifest, Path.of(file), options, cancellation);
+                if (inPlace.isPresent()) {
+                    return inPlace.get();
+                }
+            }
+            makeRoom(model);
+            markPublished(new StoredCopy(own), model, state);
+        }
+        return ServedCopy.download(
+                manifest,
+                own,
+                sources,
+                served.values(),
+                options,
+                (done, total) ->
+                        states.put(
+                                model.id(),
+                                ModelCopy.newBuilder()
+                                        .setBytesDone(done)
+                                        .setBytesTotal(total)
+                                        .build()),
+                cancellation);
+    }
+
+    /** Deletes copies of replaced models if that makes the model fit the budget. */
+    private void makeRoom(ModelRecord model) throws IOException {
+        long bytes = bytesOf(model);
+        Map<String, ModelRecord> models = models();
+        List<ModelRecord> replaced = new ArrayList<>();
+        long left = budgetBytes;
+        long unpublishedBytes = 0;
+        for (StoredCopy copy : StoredCopy.list(folder)) {
+            ModelRecord other = models.get(copy.modelId());
+            if (other == null) {
+                unpublishedBytes += copy.bytes();
+            } else if (other.phase() == PublicationPhase.REPLACED
+                    && model.phase() != PublicationPhase.REPLACED) {
+                replaced.add(other);
+            } else {
+                left -= bytesOf(other);
+            }
+        }
+        left -= unpublishedBytes;
+        if (bytes > left) {
+            throw new IOException(
+                    "it takes %s, and %s are left of the coordinator's --model-disk%s"
+                            .formatted(
+                                    ByteSizes.formatRoundedUp(bytes),
+                                    ByteSizes.format(Math.max(0, left)),
+                                    unpublishedBytes == 0
+                                            ? ""
+                                            : ", of which unpublished copies take "
+                                                    + ByteSizes.format(unpublishedBytes)));
+        }
+        for (ModelRecord other : replaced) {
+            if (bytes + bytesOf(other) <= left) {
+                left -= bytesOf(other);
+            } else {
+                LOG.info("deleting the copy of {}, which was replaced, to make room", other.id());
+                stopServing(other.id());
+                new StoredCopy(folder.resolve(other.id())).delete();
+            }
+        }
+        long free = Files.getFileStore(Files.createDirectories(folder)).getUsableSpace();
+        if (bytes > free - RESERVED_BYTES) {
+            throw new IOException(
+                    "it takes %s, and the coordinator's disk has %s to spare"
+                            .formatted(
+                                    ByteSizes.formatRoundedUp(bytes),
+                                    ByteSizes.format(Math.max(0, free - RESERVED_BYTES))));
+        }
+    }
+
+    private static long bytesOf(ModelRecord model) {
+        return model.manifest().fileBytes() + model.manifest().projector().fileBytes();
+    }
+
+    @Override
+    public void close() {
+        cancellation.cancel();
+        thread.shutdownNow();
+        List.copyOf(served.keySet()).forEach(this::stopServing);
+    }
+}

@@ -1,5 +1,0 @@
-/** The web UI: its static files, and a pool summary that is computed once for all viewers. */
-@NullMarked
-package coop.sahkar.coordinator.page;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package coop.sahkar.coordinator.page;
-
-import org.jspecify.annotations.NullMarked;

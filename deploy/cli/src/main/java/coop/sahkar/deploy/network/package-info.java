@@ -1,7 +1,0 @@
-/**
- * Emulates several hosts on one machine, with a network between them that supports fault injection.
- */
-@NullMarked
-package coop.sahkar.deploy.network;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,25 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+         xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+    <modelVersion>4.0.0</modelVersion>
+    <parent>
+        <groupId>coop.sahkar</groupId>
+        <artifactId>sahkar-parent</artifactId>
+        <version>0.1.0</version>
+        <relativePath>../../pom.xml</relativePath>
+    </parent>
+    <artifactId>sahkar-server</artifactId>
+    <name>Sahkar server</name>
+    <description>The coordinator and demo commands, which donors do not install. Its tests are in the deploy module.</description>
+
+    <dependencies>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-cli</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-gateway</artifactId>
+        </dependency>
+    </dependencies>
+</project>

@@ -1,0 +1,29 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+         xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+    <modelVersion>4.0.0</modelVersion>
+    <parent>
+        <groupId>coop.sahkar</groupId>
+        <artifactId>sahkar-parent</artifactId>
+        <version>0.1.0</version>
+        <relativePath>../../pom.xml</relativePath>
+    </parent>
+    <artifactId>sahkar-verifier</artifactId>
+    <name>Sahkar verifier</name>
+    <description>Verifies a pool's public record without the coordinator's code. Its tests are in the deploy module.</description>
+
+    <dependencies>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-governance</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-base</artifactId>
+        </dependency>
+        <dependency>
+            <groupId>tools.jackson.core</groupId>
+            <artifactId>jackson-databind</artifactId>
+        </dependency>
+    </dependencies>
+</project>

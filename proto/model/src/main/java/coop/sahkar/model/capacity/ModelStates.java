@@ -1,0 +1,40 @@
+package coop.sahkar.model.capacity;
+
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
+import coop.sahkar.proto.v1.ModelStatus;
+
+/** The names of a model's states in JSON. */
+public final class ModelStates {
+    private ModelStates() {}
+
+    /** Returns ready, loading, on_demand or unavailable. */
+    public static String label(ModelStatus model) {
+        return label(model.getState(), model.getReady());
+    }
+
+    /** Older coordinators only say whether a model is ready. */
+    public static String label(ModelState state, boolean ready) {
+        return switch (state) {
+            case MODEL_STATE_READY -> "ready";
+            case MODEL_STATE_LOADING -> "loading";
+            case MODEL_STATE_ON_DEMAND -> "on_demand";
+            case MODEL_STATE_UNAVAILABLE -> "unavailable";
+            case MODEL_STATE_UNSPECIFIED, UNRECOGNIZED -> ready ? "ready" : "unavailable";
+        };
+    }
+
+    /** True if no worker needs to serve the model now, so that its layers are not missing. */
+    public static boolean isUnloaded(ModelCoverage model) {
+        return model.getMissingCount() == 0
+                && (model.getState() == ModelState.MODEL_STATE_ON_DEMAND
+                        || model.getState() == ModelState.MODEL_STATE_LOADING);
+    }
+
+    /** True while the coordinator is making its copy of the model. */
+    public static boolean isBeingCopied(ModelCoverage model) {
+        return model.hasCopy()
+                && !model.getCopy().getComplete()
+                && model.getCopy().getProblem().isEmpty();
+    }
+}

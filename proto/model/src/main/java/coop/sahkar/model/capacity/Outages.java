@@ -1,0 +1,80 @@
+package coop.sahkar.model.capacity;
+
+import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.stream.Collectors;
+
+/** Says whose machines are missing when a model is unavailable. */
+public final class Outages {
+    private static final int MAX_LISTED = 3;
+    private static final DateTimeFormatter WHEN =
+            DateTimeFormatter.ofPattern("EEE HH:mm 'UTC'", Locale.ENGLISH).withZone(ZoneOffset.UTC);
+
+    private Outages() {}
+
+    /** Returns the offline workers that people should hear about, the first to return on top. */
+    public static List<WorkerStatus> absentWorkers(PoolStatus status) {
+        return status.getWorkersList().stream()
+                .filter(worker -> !worker.getPresent() && worker.getExcluded().isEmpty())
+                .sorted(
+                        Comparator.comparing((WorkerStatus worker) -> !worker.getPaused())
+                                .thenComparing(worker -> worker.getResumesAtMillis() == 0)
+                                .thenComparingLong(WorkerStatus::getResumesAtMillis)
+                                .thenComparingLong(WorkerStatus::getSilentMillis))
+                .limit(MAX_LISTED)
+                .toList();
+    }
+
+    /**
+     * Returns a sentence for each of the {@link #absentWorkers}, with a space before it.
+     *
+     * @param named whether the reader may see the names of machines and owners
+     */
+    public static String absences(PoolStatus status, boolean named) {
+        return absentWorkers(status).stream()
+                .map(worker ->
+                        " %s, which lends %s, %s."
+                                .formatted(
+                                        named ? "Machine " + label(worker) : "A machine",
+                                        ByteSizes.format(PoolCapacity.lentBytes(worker)),
+                                        absence(worker)))
+                .collect(Collectors.joining());
+    }
+
+    private static String absence(WorkerStatus worker) {
+        if (!worker.getPaused()) {
+            return "is offline";
+        }
+        return worker.getResumesAtMillis() == 0
+                ? "is paused"
+                : "is paused until "
+                        + WHEN.format(
+                                Instant.ofEpochMilli(worker.getResumesAtMillis()).plusSeconds(30));
+    }
+
+    /** Returns a machine's name, or else its id, and its owner. */
+    public static String label(WorkerStatus worker) {
+        WorkerHello hello = worker.getHello();
+        String name = hello.getName().isEmpty() ? hello.getWorkerId() : hello.getName();
+        return hello.getOwner().isEmpty() ? name : "%s (%s)".formatted(name, hello.getOwner());
+    }
+
+    /** Returns the models that cannot be served, although their name refers to them. */
+    public static List<ModelCoverage> unavailable(PoolStatus status) {
+        return status.getModelsList().stream()
+                .filter(model ->
+                        model.getState() == ModelState.MODEL_STATE_UNAVAILABLE
+                                && !model.getNameIsTaken())
+                .toList();
+    }
+}

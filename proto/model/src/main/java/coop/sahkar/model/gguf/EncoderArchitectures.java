@@ -1,0 +1,66 @@
+package coop.sahkar.model.gguf;
+
+import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.memory.LayerBytes;
+import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.Optional;
+import java.util.Set;
+
+/** Architectures that embed or rerank texts. They have no KV cache, and are never split. */
+public final class EncoderArchitectures {
+    /** The longest input: a text is computed in one batch, whose buffers grow with its square. */
+    public static final int MAX_TOKENS = 8192;
+
+    private static final Set<String> ALL = Set.of("bert", "nomic-bert", "gemma-embedding");
+
+    /** Attention masks: floats per pair of rows, with sliding windows and their F16 copies. */
+    private static final int MASK_FLOATS = 3;
+
+    // enum llama_pooling_type: mean, CLS and last token
+    private static final Set<Long> VECTOR_POOLING = Set.of(1L, 2L, 3L);
+
+    private EncoderArchitectures() {}
+
+    static boolean contains(String architecture) {
+        return ALL.contains(architecture);
+    }
+
+    /** Explains why an encoder yields neither one vector nor one score per text; else empty. */
+    static Optional<String> outputProblem(ModelManifest manifest) {
+        String prefix = manifest.architecture() + ".";
+        Optional<TensorEntry> classifier = manifest.tensor(ModelFootprint.CLASSIFIER);
+        if (classifier.isPresent()) {
+            long weights = classifier.get().shape().stream().reduce(1L, Math::multiplyExact);
+            return weights == manifest.width()
+                    ? Optional.empty()
+                    : Optional.of("it is a classifier with several labels; use a reranker");
+        }
+        long width =
+                manifest.metadata()
+                        .integer(prefix + "embedding_length_out")
+                        .orElse(manifest.width());
+        if (width != manifest.width()) {
+            return Optional.of("it projects its vectors to another width; use another model");
+        }
+        long pooling = manifest.metadata().integer(prefix + "pooling_type").orElse(0);
+        return VECTOR_POOLING.contains(pooling)
+                ? Optional.empty()
+                : Optional.of(
+                        "it has neither a reranker's classifier nor mean, CLS or last-token pooling"
+                                + " (%spooling_type is %d); use an embedding model or a reranker"
+                                        .formatted(prefix, pooling));
+    }
+
+    /**
+     * The memory needs of an encoder. Footprints assume batches of {@link ShardBuffers#MAX_ROWS}
+     * rows, so the activations of the longest text are divided among that many.
+     */
+    static MemoryProfile memoryProfile(ModelShape shape) {
+        long rows = shape.contextLength();
+        long floats = rows * (shape.activationsPerRow() + MASK_FLOATS * rows);
+        LayerBytes none = LayerBytes.uniform(shape.blockCount(), 0);
+        int perRow = Math.clamp(Math.ceilDiv(floats, ShardBuffers.MAX_ROWS), 0, Integer.MAX_VALUE);
+        return new MemoryProfile(none, none, false, 0, perRow, true);
+    }
+}

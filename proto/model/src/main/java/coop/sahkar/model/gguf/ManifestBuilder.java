@@ -1,0 +1,156 @@
+package coop.sahkar.model.gguf;
+
+import coop.sahkar.proto.Sha256;
+import java.io.IOException;
+import java.security.MessageDigest;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+
+/** Builds a model's manifest. */
+public final class ManifestBuilder {
+    private final GgufModel model;
+    private final String name;
+    private final String chatTemplate;
+
+    /**
+     * Creates a builder without reading any data.
+     *
+     * @param name the model's name; see {@link DefaultName}
+     * @param chatTemplate overrides the model's own chat template; empty for no override
+     */
+    public ManifestBuilder(GgufModel model, String name, String chatTemplate) {
+        this.model = model;
+        this.name = name;
+        this.chatTemplate = chatTemplate;
+    }
+
+    /**
+     * Hashes the file's tensors on {@code threads} threads and builds the manifest.
+     *
+     * @throws GgufException if the pool cannot serve the model
+     */
+    public static ModelManifest build(
+            GgufFile file, String name, int threads, ProgressListener progress)
+            throws IOException, InterruptedException {
+        ManifestBuilder builder = new ManifestBuilder(file.model(), name, "");
+        builder.check();
+        return builder.build(TensorSummary.digests(file.scan(threads, progress)));
+    }
+
+    /**
+     * Runs all checks that do not need the tensor data.
+     *
+     * @throws GgufException if the pool cannot serve the model
+     */
+    public void check() throws GgufException {
+        String placeholderDigest = "0".repeat(ModelDigest.HEX_DIGITS);
+        build(Collections.nCopies(model.tensors().size(), placeholderDigest));
+    }
+
+    /**
+     * Builds the manifest.
+     *
+     * @param digests hex SHA-256 of each tensor's data, in the model's order
+     * @throws GgufException if the pool cannot serve the model
+     */
+    public ModelManifest build(List<String> digests) throws GgufException {
+        ModelShape shape =
+                ModelShape.of(
+                        model.metadata(),
+                        model.tensors().stream().map(GgufTensor::name).toList(),
+                        model.displayName());
+        List<TensorEntry> tensors = new ArrayList<>();
+        for (int i = 0; i < digests.size(); i++) {
+            GgufTensor tensor = model.tensors().get(i);
+            tensors.add(
+                    new TensorEntry(
+                            tensor.name(),
+                            tensor.type(),
+                            tensor.shape(),
+                            tensor.offset(),
+                            tensor.bytes(),
+                            digests.get(i)));
+        }
+        Metadata metadata = metadata();
+        KeyValueSection keyValues = keyValues();
+        ModelManifest manifest =
+                new ModelManifest(
+                        name,
+                        ModelDigest.of(metadata, keyValues, tensors),
+                        shape.id(),
+                        shape.blockCount(),
+                        shape.width(),
+                        ManifestValidator.vocabulary(tensors),
+                        shape.contextLength(),
+                        Quantization.label(metadata, tensors),
+                        shape.granularity(),
+                        model.version(),
+                        metadata,
+                        keyValues,
+                        tensors,
+                        model.fileBytes());
+        ManifestValidator.validate(manifest);
+        ManifestValidator.validateKeyValues(manifest, model.metadata());
+        return manifest;
+    }
+
+    /**
+     * Returns the version of a model that has this projector, and therefore another id.
+     *
+     * @throws GgufException if the projector's description is invalid
+     */
+    public static ModelManifest addProjector(ModelManifest model, Projector projector)
+            throws GgufException {
+        MetadataBuilder builder = new MetadataBuilder().copy(model.metadata(), _ -> true);
+        projector.write(builder);
+        Metadata metadata = builder.build();
+        ModelManifest manifest =
+                new ModelManifest(
+                        model.name(),
+                        ModelDigest.of(metadata, model.keyValues(), model.tensors()),
+                        model.architecture(),
+                        model.blockCount(),
+                        model.width(),
+                        model.vocabulary(),
+                        model.contextLength(),
+                        model.quantization(),
+                        model.granularity(),
+                        model.ggufVersion(),
+                        metadata,
+                        model.keyValues(),
+                        model.tensors(),
+                        model.fileBytes());
+        ManifestValidator.validate(manifest);
+        return manifest;
+    }
+
+    private Metadata metadata() {
+        Metadata retained = ModelManifest.filterMetadata(model.metadata());
+        if (chatTemplate.isEmpty() && model.partBytes().size() == 1) {
+            return retained;
+        }
+        MetadataBuilder builder = new MetadataBuilder().copy(retained, _ -> true);
+        if (!chatTemplate.isEmpty()) {
+            builder.text(ModelManifest.CHAT_TEMPLATE_KEY, chatTemplate);
+        }
+        if (model.partBytes().size() > 1) {
+            List<MetadataValue> bytes = new ArrayList<>();
+            model.partBytes()
+                    .forEach(partSize ->
+                            bytes.add(new MetadataValue.IntValue(ValueType.U64, partSize)));
+            builder.array(ModelManifest.PART_BYTES_KEY, ValueType.U64, bytes);
+        }
+        return builder.build();
+    }
+
+    private KeyValueSection keyValues() {
+        MessageDigest digest = Sha256.newDigest();
+        digest.update(model.metadata().encodedShared());
+        return new KeyValueSection(
+                model.metadataOffset(),
+                model.metadata().encodedBytes(),
+                Sha256.hex(digest),
+                model.metadata().keys().size());
+    }
+}

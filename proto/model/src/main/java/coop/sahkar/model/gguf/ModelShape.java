@@ -1,0 +1,387 @@
+package coop.sahkar.model.gguf;
+
+import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.IntPredicate;
+import java.util.stream.IntStream;
+
+/**
+ * A model's hyperparameters, parsed from its metadata.
+ *
+ * @param architecture a supported architecture
+ * @param id the value of {@code general.architecture}
+ * @param blockCount number of layers, excluding multi-token prediction (MTP) layers
+ * @param mtpBlocks number of trailing MTP layers
+ * @param granularity spans start at a multiple of this many layers and contain at least this many;
+ *     equals the layer count if llama.cpp would mistake a shard for another model
+ * @param splitPoints where it may be split; finer than the granularity if they are irregular
+ * @param width floats per hidden state
+ * @param contextLength training context length in tokens
+ * @param kvBytesPerPosition for each layer, bytes per position in an F16 KV cache
+ * @param stateBytes for each layer, the size of its recurrent state; 0 if it has none
+ * @param quantizableKv whether all attention heads consist of whole Q8_0 blocks
+ * @param activationsPerRow the floats that are live at once while a row passes through a layer
+ * @param scoreFloats the floats per row and KV cell that an indexer needs
+ */
+record ModelShape(
+        Architecture architecture,
+        String id,
+        int blockCount,
+        int mtpBlocks,
+        int granularity,
+        Cuts splitPoints,
+        int width,
+        int contextLength,
+        List<Long> kvBytesPerPosition,
+        List<Long> stateBytes,
+        boolean quantizableKv,
+        int activationsPerRow,
+        int scoreFloats) {
+    private static final int F16_BYTES = 2;
+    private static final int MAX_HEADS = 65_536;
+    private static final int MAX_HIDDEN_LENGTH = 1 << 20;
+
+    /** A Command R model with at least this many layers is Command R+. */
+    private static final int COMMAND_R_PLUS_BLOCKS = 64;
+
+    private static final int EXAONE4_32B_BLOCKS = 64;
+
+    /** With sliding-window attention, every fourth layer uses full attention. */
+    private static final int OLMO2_FULL_ATTENTION_INTERVAL = 4;
+
+    ModelShape {
+        kvBytesPerPosition = List.copyOf(kvBytesPerPosition);
+        stateBytes = List.copyOf(stateBytes);
+    }
+
+    /**
+     * Parses and validates the metadata.
+     *
+     * @param tensors the names of the model's tensors
+     * @param displayName the name of the file or model, for error messages
+     */
+    static ModelShape of(Metadata metadata, Collection<String> tensors, String displayName)
+            throws GgufException {
+        return new Parser(metadata, displayName).parse(tensors);
+    }
+
+    /** True if this model may contain the given tensor, which belongs to no layer. */
+    boolean allowsGlobalTensor(String tensor) {
+        return splitPoints.units() == 1
+                || (tensor.equals(ModelFootprint.PER_LAYER_EMBEDDING)
+                        && architecture.hasHyperConnections())
+                || TensorNames.isKnownGlobal(tensor)
+                || (tensor.equals(TensorNames.POSITION_EMBEDDING)
+                        && architecture == Architecture.GPT2);
+    }
+
+    // enum llama_pooling_type
+    private static final long POOLING_NONE = 0;
+    private static final long POOLING_LAST = 3;
+
+    /** Parses one model's metadata and holds the context for its error messages. */
+    private static final class Parser {
+        private final Metadata metadata;
+        private final String displayName;
+        private String prefix = "";
+        private long stateBytes;
+        private boolean quantizableKv = true;
+
+        Parser(Metadata metadata, String displayName) {
+            this.metadata = metadata;
+            this.displayName = displayName;
+        }
+
+        ModelShape parse(Collection<String> tensors) throws GgufException {
+            String id = architectureId();
+            Architecture architecture =
+                    Architecture.ofId(id)
+                            .orElseThrow(() -> unsupported(UnsupportedArchitectures.explain(id)));
+            prefix = id + ".";
+            int totalBlocks = requireInt("block_count", Limits.MAX_BLOCKS);
+            int mtpBlocks = mtpBlocks(totalBlocks);
+            String mtpInput = TensorNames.inBlock(totalBlocks - mtpBlocks, "nextn.eh_proj.weight");
+            if (architecture.isDeepseekV4() && !tensors.contains(mtpInput)) {
+                // Early files declare an MTP layer that they neither contain nor count.
+                mtpBlocks = 0;
+            }
+            int blocks = totalBlocks - mtpBlocks;
+            int width = requireInt("embedding_length", Limits.MAX_WIDTH);
+            int context = requireInt("context_length", Integer.MAX_VALUE);
+            if (blocks < architecture.grain()) {
+                throw unsupported(
+                        "a %s model with fewer than %d layers is not supported; use a larger one"
+                                .formatted(id, architecture.grain()));
+            }
+            if (EncoderArchitectures.contains(id)) {
+                context = Math.min(context, EncoderArchitectures.MAX_TOKENS);
+            } else {
+                checkPoolingType();
+            }
+            return shape(
+                    new Hyperparameters(architecture, metadata),
+                    id,
+                    blocks,
+                    mtpBlocks,
+                    width,
+                    context);
+        }
+
+        private ModelShape shape(
+                Hyperparameters keys, String id, int blocks, int mtpBlocks, int width, int context)
+                throws GgufException {
+            Architecture architecture = keys.architecture();
+            int totalBlocks = blocks + mtpBlocks;
+            long rowWidth = (long) keys.vectorsPerRow() * width;
+            if (rowWidth < width || rowWidth > Limits.MAX_WIDTH) {
+                throw invalid("its number of residual streams is out of range");
+            }
+            RecurrentState recurrent = new RecurrentState(metadata, prefix);
+            SparseAttention sparse = new SparseAttention(keys);
+            stateBytes = recurrent.bytesPerBlock();
+            List<Long> denseKv = kvBytes(totalBlocks, width);
+            List<Long> states = recurrent.bytesByBlock(totalBlocks);
+            boolean irregular = architecture.hasIrregularSplitPoints();
+            int granularity = irregular ? blocks : granularity(architecture, totalBlocks, blocks);
+            return new ModelShape(
+                    architecture,
+                    id,
+                    blocks,
+                    mtpBlocks,
+                    granularity,
+                    irregular
+                            ? SplitPoints.of(keys, blocks)
+                            : new Cuts(blocks, Math.min(granularity, blocks)),
+                    width,
+                    context,
+                    IntStream.range(0, blocks)
+                            .mapToObj(block -> sparse.bytesPerPosition(block, denseKv.get(block)))
+                            .toList(),
+                    IntStream.range(0, blocks)
+                            .mapToObj(block -> states.get(block) + sparse.stateBytes(block))
+                            .toList(),
+                    quantizableKv && !sparse.isUsed(),
+                    activationsPerRow(totalBlocks, width, rowWidth),
+                    sparse.scoreFloats());
+        }
+
+        private int mtpBlocks(int totalBlocks) throws GgufException {
+            long count = metadata.integer(prefix + ShardMetadata.MTP_LAYERS_KEY).orElse(0);
+            if (count < 0 || count >= totalBlocks) {
+                throw invalid(
+                        "its metadata has an invalid number of multi-token prediction layers");
+            }
+            return (int) count;
+        }
+
+        private String architectureId() throws GgufException {
+            String type = metadata.text("general.type").orElse("");
+            if (type.equals("imatrix")) {
+                throw unsupported(
+                        "it is an importance matrix for quantization; use the model's own file, without imatrix in its name");
+            }
+            Optional<String> id = metadata.text("general.architecture");
+            if (id.isEmpty()) {
+                throw unsupported(
+                        "it has no general.architecture, so it is not a language model; use a language model's file");
+            }
+            if (type.equals("adapter")) {
+                throw unsupported(
+                        "it is an adapter for another model; use the base model, or one with the adapter merged in");
+            }
+            return id.get();
+        }
+
+        private int granularity(Architecture architecture, int totalBlocks, int blocks) {
+            if (isUnsplittable(architecture, blocks)) {
+                return blocks;
+            }
+            return switch (architecture) {
+                case OLMO2 ->
+                        hasKey("attention.sliding_window") ? OLMO2_FULL_ATTENTION_INTERVAL : 1;
+                case DEEPSEEK2, MISTRAL4 -> DeepseekVariants.grain(blocks);
+                default ->
+                        stateBytes > 0
+                                ? new RecurrentState(metadata, prefix)
+                                        .granularity(totalBlocks, blocks)
+                                : architecture.grain();
+            };
+        }
+
+        /**
+         * True if llama.cpp would mistake a shard for another model, or a shard would lack data.
+         */
+        private boolean isUnsplittable(Architecture architecture, int blocks) {
+            return switch (architecture) {
+                case GEMMA2, GEMMA3 ->
+                        GemmaScale.is27B(architecture.id(), blocks)
+                                && !GemmaScale.canCompensate(metadata, prefix);
+                // Small variants share KV between layers and have per-layer embeddings.
+                case GEMMA4 ->
+                        longOrZero("embedding_length_per_layer_input") > 0
+                                || longOrZero("attention.shared_kv_layers") > 0;
+                case COMMAND_R -> blocks >= COMMAND_R_PLUS_BLOCKS;
+                case EXAONE4 -> blocks == EXAONE4_32B_BLOCKS;
+                case PHI3 -> ShardMetadata.phi3Window(metadata, blocks).isEmpty();
+                // Without a sliding window, the last layer differs from the others.
+                case LLAMA4 ->
+                        hasKey("attention.sliding_window")
+                                && longOrZero("attention.sliding_window") == 0;
+                case ERNIE4_5_MOE -> longOrZero("interleave_moe_layer_step") > 1;
+                default -> !architecture.isSplittable();
+            };
+        }
+
+        private boolean hasKey(String key) {
+            return metadata.type(prefix + key).isPresent();
+        }
+
+        private long longOrZero(String key) {
+            return metadata.integer(prefix + key).orElse(0);
+        }
+
+        /**
+         * Decoders have only last-token pooling; other pooling types would give wrong embeddings.
+         */
+        private void checkPoolingType() throws GgufException {
+            long pooling = metadata.integer(prefix + "pooling_type").orElse(POOLING_NONE);
+            if (pooling != POOLING_NONE && pooling != POOLING_LAST) {
+                throw unsupported(
+                        "it pools embeddings over all tokens (%spooling_type is %d), but only"
+                                        .formatted(prefix, pooling)
+                                + " last-token pooling is supported for decoders; use an embedding model with"
+                                + " the architecture bert or qwen3");
+            }
+        }
+
+        private List<Long> kvBytes(int blocks, int width) throws GgufException {
+            List<Long> heads = perBlock("attention.head_count", blocks, List.of());
+            List<Long> kvHeads = perBlock("attention.head_count_kv", blocks, heads);
+            long headDim = width / Collections.max(heads);
+            long fullAttentionBytes = kvBytesPerHead(headDim, "");
+            long slidingWindowBytes =
+                    hasKey("attention.key_length_swa")
+                            ? kvBytesPerHead(headDim, "_swa")
+                            : fullAttentionBytes;
+            List<Boolean> slidingWindow = slidingWindowBlocks(blocks);
+            List<Long> bytes = new ArrayList<>();
+            for (int block = 0; block < blocks; block++) {
+                bytes.add(
+                        kvHeads.get(block)
+                                * (slidingWindow.get(block)
+                                        ? slidingWindowBytes
+                                        : fullAttentionBytes));
+            }
+            if (stateBytes > 0) {
+                IntPredicate attention =
+                        new RecurrentState(metadata, prefix).attentionBlocks(blocks);
+                IntStream.range(0, blocks)
+                        .filter(attention.negate())
+                        .forEach(block -> bytes.set(block, 0L));
+            }
+            return bytes;
+        }
+
+        /**
+         * The largest of what attention, a feed-forward network and the active experts hold at
+         * once.
+         */
+        private int activationsPerRow(int blocks, int width, long rowWidth) {
+            long attention =
+                    4
+                            * largest("attention.head_count", blocks)
+                            * largest("attention.key_length", blocks);
+            long dense = 3 * largest("feed_forward_length", blocks);
+            long expertLength =
+                    hasKey("expert_feed_forward_length")
+                            ? largest("expert_feed_forward_length", blocks)
+                            : largest("feed_forward_length", blocks);
+            long experts = largest("expert_used_count", blocks) * (3 * expertLength + 2L * width);
+            return Math.clamp(
+                    6 * rowWidth + Math.max(attention, Math.max(dense, experts)),
+                    0,
+                    Integer.MAX_VALUE);
+        }
+
+        /** The value of a key, or its largest one if it has one per layer; 0 if it is missing. */
+        private long largest(String key, int blocks) {
+            long value =
+                    metadata.integers(prefix + key, blocks)
+                            .map(Collections::max)
+                            .orElse(longOrZero(key));
+            return Math.clamp(value, 0, MAX_HIDDEN_LENGTH);
+        }
+
+        /** Key plus value bytes per head and position; with MLA, only the shared latent. */
+        private long kvBytesPerHead(long fallback, String keySuffix) throws GgufException {
+            long key =
+                    metadata.integer(prefix + "attention.key_length" + keySuffix).orElse(fallback);
+            long value =
+                    metadata.integer(prefix + "attention.value_length" + keySuffix)
+                            .orElse(fallback);
+            if (key < 0 || value < 0 || Math.max(key, value) > Limits.MAX_WIDTH) {
+                throw invalid("its attention key or value length is out of range");
+            }
+            quantizableKv &= TensorType.Q8_0.fitsRows(key) && TensorType.Q8_0.fitsRows(value);
+            return (hasKey("attention.key_length_mla") ? key : key + value) * F16_BYTES;
+        }
+
+        /** Which layers use sliding-window attention, if the metadata lists it per layer. */
+        private List<Boolean> slidingWindowBlocks(int blocks) {
+            String key = prefix + "attention.sliding_window_pattern";
+            if (metadata.arrayLength(key) != blocks
+                    || metadata.elementType(key).orElseThrow() != ValueType.BOOL) {
+                return Collections.nCopies(blocks, false);
+            }
+            return metadata.array(key).orElseThrow().items().stream()
+                    .map(new MetadataValue.BoolValue(true)::equals)
+                    .toList();
+        }
+
+        /** Reads a key that holds either one value for all layers or one value per layer. */
+        private List<Long> perBlock(String key, int blocks, List<Long> fallback)
+                throws GgufException {
+            OptionalLong scalar = metadata.integer(prefix + key);
+            List<Long> values;
+            if (metadata.type(prefix + key).isEmpty()) {
+                values = fallback;
+            } else if (scalar.isPresent()) {
+                values = Collections.nCopies(blocks, scalar.getAsLong());
+            } else {
+                values = metadata.integers(prefix + key, blocks).orElse(List.of());
+            }
+            boolean outOfRange = values.stream().anyMatch(value -> value < 0 || value > MAX_HEADS);
+            if (outOfRange || values.size() != blocks || Collections.max(values) == 0) {
+                throw invalid(
+                        "%s is missing, out of range or not given for each of its %d layers"
+                                .formatted(prefix + key, blocks));
+            }
+            return values;
+        }
+
+        private int requireInt(String key, int max) throws GgufException {
+            long value = metadata.integer(prefix + key).orElse(-1);
+            if (value < 1 || value > max) {
+                throw invalid(
+                        "%s must be present and between 1 and %d".formatted(prefix + key, max));
+            }
+            return (int) value;
+        }
+
+        private GgufException invalid(String problem) {
+            return unsupported(problem + GgufException.REMEDY);
+        }
+
+        /** Rejects a model that is intact but unsupported; the message names an alternative. */
+        private GgufException unsupported(String problem) {
+            return new GgufException("%s cannot be served: %s".formatted(displayName, problem));
+        }
+    }
+}

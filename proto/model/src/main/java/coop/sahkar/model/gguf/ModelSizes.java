@@ -1,0 +1,132 @@
+package coop.sahkar.model.gguf;
+
+import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.memory.LayerBytes;
+import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.MtpProfile;
+import coop.sahkar.proto.memory.ProjectorProfile;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Optional;
+
+/**
+ * The sizes of a model's parts, used to place it on workers.
+ *
+ * @param footprint the memory that its shards need
+ * @param splitPoints where the model may be split
+ */
+public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
+    /**
+     * Computes the sizes from a manifest.
+     *
+     * @throws GgufException if the manifest would not pass {@link ManifestValidator}
+     */
+    public static ModelSizes of(ModelManifest manifest) throws GgufException {
+        Map<String, Long> bytes = new LinkedHashMap<>();
+        manifest.tensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
+        ModelSizes sizes =
+                of(
+                        manifest.metadata(),
+                        manifest.shortId(),
+                        bytes,
+                        manifest.vocabulary(),
+                        manifest.keyValues().bytes());
+        return sizes.plus(manifest.projector(), manifest.metadata());
+    }
+
+    /**
+     * Computes the sizes of a model that is published with this projector, if any.
+     *
+     * @throws GgufException if the pool could not serve the model
+     */
+    public static ModelSizes of(GgufModel model, Optional<Projector> projector)
+            throws GgufException {
+        return of(model).plus(projector, model.metadata());
+    }
+
+    private ModelSizes plus(Optional<Projector> projector, Metadata model) {
+        return projector
+                .map(found -> found.profile(model, footprint.blockCount()))
+                .map(profile -> new ModelSizes(footprint.withProjector(profile), splitPoints))
+                .orElse(this);
+    }
+
+    /**
+     * Computes the sizes from a file's header, without reading weights.
+     *
+     * @throws GgufException if the pool could not serve the model
+     */
+    public static ModelSizes of(GgufFile file) throws GgufException {
+        return of(file.model());
+    }
+
+    /**
+     * Computes the sizes from a parsed header.
+     *
+     * @throws GgufException if the pool could not serve the model
+     */
+    public static ModelSizes of(GgufModel model) throws GgufException {
+        Map<String, Long> bytes = new LinkedHashMap<>();
+        model.tensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
+        int vocabulary =
+                model.tensors().stream()
+                        .filter(tensor -> tensor.name().equals(TensorNames.EMBEDDING))
+                        .mapToInt(tensor -> Math.toIntExact(tensor.shape().getLast()))
+                        .findFirst()
+                        .orElse(0);
+        return of(
+                model.metadata(),
+                model.displayName(),
+                bytes,
+                vocabulary,
+                model.metadata().encodedBytes());
+    }
+
+    private static ModelSizes of(
+            Metadata metadata,
+            String name,
+            Map<String, Long> tensors,
+            int vocabulary,
+            long keyValueBytes)
+            throws GgufException {
+        ModelShape shape = ModelShape.of(metadata, tensors.keySet(), name);
+        // No layer has a larger cache than the trunk's largest.
+        MtpProfile mtp =
+                new MtpBlock(
+                                new Hyperparameters(shape.architecture(), metadata),
+                                shape.blockCount(),
+                                tensors.keySet())
+                        .profile(tensors, Collections.max(shape.kvBytesPerPosition()));
+        MemoryProfile profile =
+                EncoderArchitectures.contains(shape.id())
+                        ? EncoderArchitectures.memoryProfile(shape)
+                        : new MemoryProfile(
+                                new LayerBytes(shape.kvBytesPerPosition()),
+                                new LayerBytes(shape.stateBytes()),
+                                shape.quantizableKv(),
+                                ShardPlan.placeholderBytes(shape, tensors.keySet(), vocabulary),
+                                shape.activationsPerRow(),
+                                false,
+                                ProjectorProfile.NONE,
+                                shape.scoreFloats(),
+                                mtp);
+        ShardBuffers buffers =
+                ShardBuffers.of(shape.width(), vocabulary, attentionHeads(metadata, shape.id()));
+        return new ModelSizes(
+                ModelFootprint.of(tensors, keyValueBytes, buffers, profile), shape.splitPoints());
+    }
+
+    /** Query heads per layer; 0 if the number varies or is not given. */
+    public static int attentionHeads(ModelManifest manifest) {
+        return attentionHeads(manifest.metadata(), manifest.architecture());
+    }
+
+    private static int attentionHeads(Metadata metadata, String architecture) {
+        long heads = metadata.integer(architecture + ".attention.head_count").orElse(0);
+        return Math.clamp(heads, 0, Limits.MAX_ATTENTION_HEADS);
+    }
+}

@@ -1,0 +1,89 @@
+package coop.sahkar.model.gguf;
+
+import coop.sahkar.proto.Cuts;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.IntPredicate;
+import java.util.stream.IntStream;
+
+/**
+ * Finds the finest split of a model whose layers depend on earlier layers, or on token ids. Only
+ * the head knows the tokens, so it holds every layer that reads them.
+ */
+final class SplitPoints {
+    /** The number of leading layers that select their experts by token id. */
+    static final String HASH_LAYERS_KEY = "hash_layer_count";
+
+    /** The layers that add embeddings of the last few tokens. */
+    static final String NGRAM_LAYERS_KEY = "ple.layers";
+
+    private final Hyperparameters keys;
+    private final SparseAttention sparse;
+    private final int blocks;
+    private final IntPredicate attention;
+
+    private SplitPoints(Hyperparameters keys, int blocks) {
+        this.keys = keys;
+        this.sparse = new SparseAttention(keys);
+        this.blocks = blocks;
+        this.attention =
+                new RecurrentState(keys.metadata(), keys.architecture().id() + ".")
+                        .attentionBlocks(Math.toIntExact(keys.get("block_count")));
+    }
+
+    /** The split points of a model with this many layers, MTP layers excluded. */
+    static Cuts of(Hyperparameters keys, int blocks) {
+        return new SplitPoints(keys, blocks).find();
+    }
+
+    private Cuts find() {
+        List<Integer> starts = new ArrayList<>(List.of(0));
+        for (int layer = 1; layer < blocks; layer++) {
+            if (mayStartShard(layer) && loads(starts.getLast(), layer) && loads(layer, blocks)) {
+                starts.add(layer);
+            }
+        }
+        return new Cuts(blocks, starts);
+    }
+
+    private boolean mayStartShard(int layer) {
+        if (layer < keys.get(HASH_LAYERS_KEY)
+                || keys.list(NGRAM_LAYERS_KEY).stream().anyMatch(reader -> reader >= layer)) {
+            return false;
+        }
+        return switch (keys.architecture()) {
+            case GLM_DSA -> sparse.ownsIndexer(layer);
+            case GLM5_NEXT ->
+                    IntStream.range(layer, blocks)
+                            .filter(attention)
+                            .limit(1)
+                            .allMatch(sparse::ownsIndexer);
+            // Later layers read a source's cache, and select among the candidates of one layer.
+            case DEEPSEEK41 ->
+                    isKvSource(layer)
+                            && layer <= keys.get(SparseAttention.CANDIDATE_SOURCE_KEY, blocks);
+            default -> true;
+        };
+    }
+
+    /** False if the layers lack a kind of layer without which llama.cpp aborts. */
+    private boolean loads(int first, int end) {
+        List<IntPredicate> required =
+                switch (keys.architecture()) {
+                    case STEP35, MIMO2 ->
+                            List.of(layer ->
+                                    keys.ofLayer("attention.sliding_window_pattern", layer) != 0);
+                    case GLM5_NEXT, QWEN4EXP -> List.of(attention, attention.negate());
+                    case DEEPSEEK4 -> List.of(sparse::hasCompressedIndexer);
+                    case DEEPSEEK41 -> List.of(this::isKvSource);
+                    case MINIMAX_M3 ->
+                            List.of(layer -> layer >= keys.get("leading_dense_block_count"));
+                    default -> List.of();
+                };
+        return required.stream().allMatch(kind -> IntStream.range(first, end).anyMatch(kind));
+    }
+
+    private boolean isKvSource(int layer) {
+        return keys.list(SparseAttention.KV_SOURCES_KEY).contains((long) layer);
+    }
+}

@@ -1,0 +1,122 @@
+package coop.sahkar.model.gguf;
+
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Set;
+
+/** Error messages for architectures that have no {@link Architecture} constant. */
+public final class UnsupportedArchitectures {
+    private static final Map<String, String> REASONS = new LinkedHashMap<>();
+
+    private static final String SUGGESTION =
+            "one of the architectures llama, qwen3, gemma3 or gpt-oss";
+
+    /** Draft heads for speculative decoding, which cannot run without their model. */
+    static final Set<String> DRAFT_HEADS = Set.of("eagle3", "dflash", "gemma4-assistant");
+
+    static {
+        register(
+                "its recurrent state cannot be rolled back to an earlier position",
+                "one of the architectures qwen3, qwen3moe or glm4moe",
+                Set.of(
+                        "mamba",
+                        "mamba2",
+                        "rwkv6",
+                        "rwkv6qwen2",
+                        "rwkv7",
+                        "arwkv7",
+                        "jamba",
+                        "falcon-h1",
+                        "plamo2",
+                        "kimi-linear",
+                        "minimax-01"));
+        register(
+                "it is an encoder that is untested in a pool",
+                "one of the architectures bert, nomic-bert or gemma-embedding",
+                Set.of(
+                        "modern-bert",
+                        "neo-bert",
+                        "eurobert",
+                        "nomic-bert-moe",
+                        "jina-bert-v2",
+                        "jina-bert-v3",
+                        "llama-embed",
+                        "gemma-embedding2"));
+        register("it is an encoder-decoder model", SUGGESTION, Set.of("t5", "t5encoder"));
+        register(
+                "it is a diffusion model that generates all tokens at once",
+                SUGGESTION,
+                Set.of("dream", "llada", "llada-moe", "rnd1"));
+        register(
+                "it is a vision or audio encoder for another model",
+                "that model's own file, without mmproj in its name",
+                Set.of("clip"));
+        register(
+                "it only drafts tokens from another model's hidden states",
+                "that model's own file",
+                DRAFT_HEADS);
+        register(
+                "it generates images or video, and pools generate text",
+                SUGGESTION,
+                Set.of("flux", "sd1", "sd3", "sdxl", "qwen_image", "wan", "ltxv"));
+        register(
+                "it generates speech, and pools generate text",
+                SUGGESTION,
+                Set.of("pockettts", "qwen3tts", "wavtokenizer-dec"));
+        register(
+                "it scores tokens instead of generating them",
+                SUGGESTION,
+                Set.of("clef", "vllm-decision2"));
+        register("llama.cpp names it, but cannot run it", SUGGESTION, Set.of("gptj"));
+        register(
+                "llama.cpp runs them, but they are untested in a pool",
+                SUGGESTION,
+                Set.of(
+                        "bailingmoe3",
+                        "beam",
+                        "chameleon",
+                        "clover_moe",
+                        "cogvlm",
+                        "cohere2moe",
+                        "deepseek2-ocr",
+                        "dots3note",
+                        "flint",
+                        "graniteswitch",
+                        "hrm_text",
+                        "hunyuan_vl",
+                        "hy_v3",
+                        "hy_v4",
+                        "k2-horizon",
+                        "kolibri1",
+                        "lfm3",
+                        "limite",
+                        "maion-coder",
+                        "maple",
+                        "mellum",
+                        "metis16",
+                        "mistral-large4",
+                        "mpt",
+                        "muse-glimmer",
+                        "muse-spark",
+                        "paddleocr",
+                        "sensenova_u1",
+                        "spark2_5",
+                        "starcoder",
+                        "talkie"));
+    }
+
+    private UnsupportedArchitectures() {}
+
+    private static void register(String reason, String alternative, Set<String> architectures) {
+        architectures.forEach(id -> REASONS.put(id, reason + "; use " + alternative));
+    }
+
+    /** Explains why {@code architecture} is not supported, and what to use instead. */
+    public static String explain(String architecture) {
+        String reason =
+                REASONS.getOrDefault(
+                        architecture, "they are untested in a pool; use " + SUGGESTION);
+        return "models with the architecture %s are not supported: %s"
+                .formatted(architecture, reason);
+    }
+}

@@ -1,0 +1,5 @@
+/** Resolves a model name to its files on a model hub such as Hugging Face. */
+@NullMarked
+package coop.sahkar.model.hub;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,252 @@
+package coop.sahkar.model.store;
+
+import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.GgufTensor;
+import coop.sahkar.model.gguf.KeyValueSection;
+import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.Projector;
+import coop.sahkar.model.gguf.ShardPlan;
+import coop.sahkar.model.gguf.ShardTensor;
+import coop.sahkar.model.gguf.TensorEntry;
+import coop.sahkar.model.store.disk.ShardLayout;
+import coop.sahkar.model.store.disk.StoredFile;
+import coop.sahkar.model.store.disk.StoredKey;
+import coop.sahkar.model.store.disk.TensorStore;
+import coop.sahkar.model.store.fetch.LocalSource;
+import coop.sahkar.model.store.fetch.PieceFetcher;
+import coop.sahkar.model.store.fetch.Sources;
+import coop.sahkar.model.store.fetch.WorkerSource;
+import coop.sahkar.model.store.piece.Cancellation;
+import coop.sahkar.model.store.piece.FetchPolicy;
+import coop.sahkar.model.store.piece.FetchProgress;
+import coop.sahkar.model.store.piece.Piece;
+import coop.sahkar.model.store.piece.Source;
+import coop.sahkar.model.store.piece.SourceException;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.LongConsumer;
+import java.util.stream.Stream;
+
+/** Downloads shards of published models to local disk. Thread-safe. */
+public final class ShardStore {
+    private final Time time;
+    private final TensorStore store;
+    private final FetchPolicy policy;
+    private final Transport transport;
+    private final LongConsumer onWebBytes;
+
+    public ShardStore(TensorStore store, FetchPolicy policy, Transport transport, Time time) {
+        this(store, policy, transport, _ -> {}, time);
+    }
+
+    /**
+     * Creates a store that reports its downloads from web servers.
+     *
+     * @param onWebBytes receives the size of each chunk from a web server
+     */
+    public ShardStore(
+            TensorStore store,
+            FetchPolicy policy,
+            Transport transport,
+            LongConsumer onWebBytes,
+            Time time) {
+        this.onWebBytes = onWebBytes;
+        this.time = time;
+        this.store = store;
+        this.policy = policy;
+        this.transport = transport;
+    }
+
+    /** Obtains a shard that needs no multi-token prediction block. */
+    public StoredFile obtain(
+            ModelManifest manifest,
+            Span span,
+            List<String> sources,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        return obtain(manifest, span, false, sources, progress, cancellation);
+    }
+
+    /**
+     * Downloads whatever is missing of a shard and pins it on disk. Blocks until it is complete.
+     *
+     * @param manifest a validated manifest
+     * @param mtp whether a tail gets the model's multi-token prediction block. A shard on disk
+     *     stays as it is, with or without: it may be in use, or the only copy.
+     * @param sources the addresses to download from
+     * @throws StoreException if the download fails; a retry resumes it
+     * @throws java.util.concurrent.CancellationException if cancelled
+     */
+    public StoredFile obtain(
+            ModelManifest manifest,
+            Span span,
+            boolean mtp,
+            List<String> sources,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
+            Metadata keyValues =
+                    manifest.needsTokenizer(span)
+                            ? fetchKeyValues(manifest, fetcher, cancellation)
+                            : manifest.metadata();
+            List<ShardLayout> layouts = new ArrayList<>();
+            layouts.add(layout(ShardPlan.of(manifest, span, keyValues, mtp)));
+            if (ShardPlan.canHaveMtp(manifest, span)) {
+                layouts.add(layout(ShardPlan.of(manifest, span, keyValues, !mtp)));
+            }
+            StoredKey key = StoredKey.shard(manifest.id(), span);
+            return store.obtainAny(key, layouts, fetcher, progress, cancellation);
+        } catch (GgufException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /**
+     * Downloads a model's projector unless it is on disk, and pins it. Blocks until it is complete.
+     *
+     * @param manifest a validated manifest that has a projector
+     * @param sources the addresses of the model
+     * @throws StoreException if the download fails; a retry resumes it
+     */
+    public StoredFile obtainProjector(
+            ModelManifest manifest,
+            List<String> sources,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        Projector projector = manifest.projector().orElseThrow();
+        Piece piece = new Piece(Piece.PROJECTOR, 0, projector.bytes(), projector.sha256());
+        List<String> addresses =
+                sources.stream()
+                        .flatMap(source -> Sources.sibling(source, projector.path()).stream())
+                        .toList();
+        try (PieceFetcher fetcher = fetcher(manifest, addresses, List.of(piece.bytes()))) {
+            return store.obtain(
+                    StoredKey.projector(manifest.id()),
+                    layout(piece),
+                    fetcher,
+                    progress,
+                    cancellation);
+        }
+    }
+
+    private PieceFetcher fetcher(
+            ModelManifest manifest, List<String> sources, List<Long> partBytes) {
+        List<Source> all = new ArrayList<>();
+        all.add(new LocalSource(store));
+        for (Source source : Sources.open(sources, partBytes, policy, transport, time)) {
+            all.add(
+                    source instanceof WorkerSource
+                            ? source
+                            : new CountedSource(source, onWebBytes));
+        }
+        return new PieceFetcher(manifest.id(), all, policy, time);
+    }
+
+    private static ShardLayout layout(Piece piece) {
+        return new ShardLayout(
+                piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
+    }
+
+    /** Returns all key-value pairs, with the tokenizer's, which are not in the manifest. */
+    private Metadata fetchKeyValues(
+            ModelManifest manifest, PieceFetcher fetcher, Cancellation cancellation)
+            throws StoreException, GgufException, InterruptedException {
+        ShardLayout layout = layout(keyValues(manifest));
+        StoredKey key = StoredKey.keyValues(manifest.id());
+        try (StoredFile stored =
+                store.obtain(key, layout, fetcher, FetchProgress.NONE, cancellation)) {
+            String description = "the key-value section of " + manifest.shortId();
+            return Metadata.map(stored.path(), description);
+        } catch (GgufException e) {
+            throw e;
+        } catch (IOException e) {
+            throw new StoreException("the key-value section cannot be read: " + e, e);
+        }
+    }
+
+    public static Piece keyValues(ModelManifest manifest) {
+        KeyValueSection section = manifest.keyValues();
+        return new Piece(Piece.KEY_VALUES, section.offset(), section.bytes(), section.sha256());
+    }
+
+    /**
+     * Returns every piece of a model; the projector follows the model's files like a further part.
+     */
+    public static List<Piece> piecesWithProjector(ModelManifest manifest) {
+        Stream<Piece> projector =
+                manifest.projector().stream()
+                        .map(found ->
+                                new Piece(
+                                        Piece.PROJECTOR,
+                                        manifest.fileBytes(),
+                                        found.bytes(),
+                                        found.sha256()));
+        return Stream.concat(pieces(manifest).stream(), projector).toList();
+    }
+
+    /** Returns the pieces of a model's own files. */
+    public static List<Piece> pieces(ModelManifest manifest) {
+        return Stream.concat(
+                        Stream.of(keyValues(manifest)),
+                        manifest.tensors().stream().map(ShardStore::piece))
+                .toList();
+    }
+
+    public static Piece piece(TensorEntry tensor) {
+        return new Piece(tensor.name(), tensor.offset(), tensor.bytes(), tensor.sha256());
+    }
+
+    static ShardLayout layout(ShardPlan plan) {
+        List<ShardLayout.PlacedPiece> placed = new ArrayList<>();
+        List<GgufTensor> tensors = plan.layout().tensors();
+        for (int i = 0; i < tensors.size(); i++) {
+            if (plan.tensors().get(i) instanceof ShardTensor.Copy(TensorEntry source, _)) {
+                placed.add(new ShardLayout.PlacedPiece(piece(source), tensors.get(i).offset()));
+            }
+        }
+        List<ShardLayout.Literal> header = new ArrayList<>();
+        long position = 0;
+        for (ByteBuffer part : plan.layout().header()) {
+            header.add(new ShardLayout.Literal(position, part));
+            position += part.remaining();
+        }
+        return new ShardLayout(plan.fileBytes(), header, placed);
+    }
+
+    private record CountedSource(Source source, LongConsumer onBytes) implements Source {
+        @Override
+        public String address() {
+            return source.address();
+        }
+
+        @Override
+        public void read(
+                String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
+                throws SourceException, IOException, InterruptedException {
+            source.read(
+                    modelId,
+                    piece,
+                    from,
+                    bytes -> {
+                        onBytes.accept(bytes.remaining());
+                        return sink.accept(bytes);
+                    },
+                    cancellation);
+        }
+
+        @Override
+        public void close() {
+            source.close();
+        }
+    }
+}

@@ -1,0 +1,400 @@
+package coop.sahkar.model.store.disk;
+
+import coop.sahkar.model.store.fetch.ParallelFetch;
+import coop.sahkar.model.store.fetch.PieceFetcher;
+import coop.sahkar.model.store.piece.Cancellation;
+import coop.sahkar.model.store.piece.FetchProgress;
+import coop.sahkar.model.store.piece.FileRange;
+import coop.sahkar.model.store.piece.Piece;
+import coop.sahkar.model.store.piece.RunOnce;
+import coop.sahkar.model.store.piece.ShardKey;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.model.store.piece.TensorCatalog;
+import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.time.Time;
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.charset.CharacterCodingException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.FileTime;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentMap;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A size-limited directory of shards. A file gets its final name only when it is complete. Files
+ * found at startup are verified piece by piece before use, and damaged pieces are downloaded again.
+ * Thread-safe, but only one process may use a directory at a time.
+ */
+public final class TensorStore implements TensorCatalog {
+    private static final Logger LOG = LoggerFactory.getLogger(TensorStore.class);
+
+    /** Bits after the leading one that are kept when rounding the reported capacity. */
+    private static final int CAPACITY_PRECISION_BITS = 4;
+
+    private final Time time;
+    private final Path directory;
+    private final FileOpener opener;
+    private final StoreIndex index;
+    private final ConcurrentMap<StoredKey, ReentrantLock> locks = new ConcurrentHashMap<>();
+
+    private TensorStore(Path directory, long maxBytes, FileOpener opener, Time time) {
+        this.time = time;
+        this.directory = directory;
+        this.opener = opener;
+        this.index = new StoreIndex(maxBytes);
+    }
+
+    /**
+     * Opens a store, creating its directory if necessary.
+     *
+     * @param maxBytes the disk space limit
+     */
+    public static TensorStore open(Path directory, long maxBytes, Time time) throws IOException {
+        return open(directory, maxBytes, FileOpener.DISK, time);
+    }
+
+    static TensorStore open(Path directory, long maxBytes, FileOpener opener, Time time)
+            throws IOException {
+        TensorStore store = new TensorStore(directory, maxBytes, opener, time);
+        Files.createDirectories(directory);
+        store.scan();
+        return store;
+    }
+
+    /** Returns the size of all files, counting partial downloads at their full size. */
+    public long usedBytes() {
+        return index.usedBytes();
+    }
+
+    /**
+     * Returns the total size that the store could reach, given its limit and the free disk space.
+     * Rounded down so that unrelated disk writes do not keep changing the planner's input. At least
+     * 1, because 0 means unknown.
+     */
+    public long capacityBytes() {
+        long capacity = Math.min(index.maxBytes(), index.usedBytes() + usableSpace(directory));
+        return Math.max(1, capacity & -(Long.highestOneBit(capacity) >> CAPACITY_PRECISION_BITS));
+    }
+
+    /** Replaces the set of shards that must not be evicted because no other node has them. */
+    public void setLastCopies(Collection<ShardKey> shards) {
+        Set<StoredKey> keys = new TreeSet<>();
+        for (ShardKey shard : shards) {
+            keys.add(StoredKey.shard(shard.modelId(), shard.span()));
+            keys.add(StoredKey.keyValues(shard.modelId()));
+            keys.add(StoredKey.projector(shard.modelId()));
+        }
+        index.setLastCopies(keys);
+    }
+
+    /** Returns the complete shards on disk, whether or not they are in use. */
+    public List<ShardKey> shards() {
+        forgetDeletedFiles();
+        return index.completeFiles().stream().flatMap(key -> key.shard().stream()).toList();
+    }
+
+    /** A cleanup program or the donor may delete files at any time. */
+    private void forgetDeletedFiles() {
+        for (StoredKey key : index.completeFiles()) {
+            if (!Files.exists(paths(key).file())) {
+                LOG.warn(
+                        "{} was deleted; it is downloaded again when it is needed",
+                        paths(key).file());
+                index.onDeleted(key);
+            }
+        }
+    }
+
+    private record ExistingFile(
+            StoredKey key, long bytes, FileTime lastUse, @Nullable PieceIndex pieces) {}
+
+    private void scan() throws IOException {
+        List<ExistingFile> found = new ArrayList<>();
+        try (var indexFiles = Files.find(directory, 2, (path, _) -> isPieceIndex(path))) {
+            for (Path indexFile : indexFiles.toList()) {
+                inspect(indexFile).ifPresent(found::add);
+            }
+        }
+        found.sort(Comparator.comparing(ExistingFile::lastUse));
+        found.forEach(file -> index.addExisting(file.key(), file.bytes(), file.pieces()));
+    }
+
+    private static boolean isPieceIndex(Path path) {
+        return String.valueOf(path.getFileName()).endsWith(StoredPaths.PIECES_SUFFIX);
+    }
+
+    private Optional<ExistingFile> inspect(Path indexFile) throws IOException {
+        String name = String.valueOf(indexFile.getFileName());
+        String fileName = name.substring(0, name.length() - StoredPaths.PIECES_SUFFIX.length());
+        Path parent = indexFile.getParent();
+        try {
+            StoredKey key =
+                    new StoredKey(
+                            parent == null ? "" : String.valueOf(parent.getFileName()), fileName);
+            StoredPaths paths = paths(key);
+            long bytes = Math.max(size(paths.file()), size(paths.partial()));
+            FileTime lastUse = Files.getLastModifiedTime(indexFile);
+            return Optional.of(new ExistingFile(key, bytes, lastUse, readIndexIfComplete(paths)));
+        } catch (IllegalArgumentException e) {
+            LOG.warn("Ignoring {}: it does not belong to the shard store", indexFile);
+            return Optional.empty();
+        }
+    }
+
+    /** Returns the piece index of a file that an earlier run completed; otherwise null. */
+    private static @Nullable PieceIndex readIndexIfComplete(StoredPaths paths) throws IOException {
+        try {
+            return Files.exists(paths.file())
+                    ? PieceIndex.decode(Files.readString(paths.pieces()))
+                    : null;
+        } catch (IllegalArgumentException | CharacterCodingException e) {
+            LOG.warn("{} is damaged; its file is fetched again when it is needed", paths.pieces());
+            return null;
+        }
+    }
+
+    private static long size(Path path) throws IOException {
+        return Files.exists(path) ? Files.size(path) : 0;
+    }
+
+    /**
+     * Returns a complete, pinned file, verifying it or downloading missing pieces as needed.
+     *
+     * @throws StoreException on failure; downloaded data is kept for a retry unless the disk is
+     *     full
+     */
+    public StoredFile obtain(
+            StoredKey key,
+            ShardLayout layout,
+            PieceFetcher fetcher,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        ReentrantLock lock = locks.computeIfAbsent(key, _ -> new ReentrantLock());
+        lock.lockInterruptibly();
+        try {
+            PieceIndex pieces = PieceIndex.of(layout);
+            forgetDeletedFiles();
+            if (!index.pin(key, pieces)) {
+                reserve(key, layout.fileBytes());
+                boolean succeeded = false;
+                try {
+                    download(key, layout, fetcher, progress, cancellation);
+                    index.markVerified(key, pieces);
+                    succeeded = true;
+                } finally {
+                    if (!succeeded) {
+                        index.unpin(key);
+                    }
+                }
+            }
+            progress.onProgress(layout.pieceBytes(), layout.pieceBytes());
+            return new StoredFile(
+                    paths(key).file(), layout.fileBytes(), RunOnce.of(() -> index.unpin(key)));
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /**
+     * Obtains a file in the layout that it has on disk, if that is one of these; else in the first.
+     */
+    public StoredFile obtainAny(
+            StoredKey key,
+            List<ShardLayout> layouts,
+            PieceFetcher fetcher,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        ReentrantLock lock = locks.computeIfAbsent(key, _ -> new ReentrantLock());
+        lock.lockInterruptibly();
+        try {
+            ShardLayout layout =
+                    layouts.stream()
+                            .skip(1)
+                            .filter(other -> isStored(key, other))
+                            .findFirst()
+                            .orElse(layouts.getFirst());
+            return obtain(key, layout, fetcher, progress, cancellation);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private boolean isStored(StoredKey key, ShardLayout layout) {
+        try {
+            PieceIndex stored = readIndexIfComplete(paths(key));
+            return stored != null && stored.encode().equals(PieceIndex.of(layout).encode());
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    private void reserve(StoredKey key, long bytes) throws StoreException {
+        StoreIndex.Reservation reservation = index.reserve(key, bytes);
+        for (StoredKey evicted : reservation.evicted()) {
+            LOG.info("Evicting {} of {} to free disk space", evicted.fileName(), evicted.modelId());
+            try {
+                paths(evicted).delete();
+            } catch (IOException e) {
+                LOG.warn("{} could not be deleted: {}", evicted.fileName(), e.toString());
+            }
+        }
+        if (!reservation.fits()) {
+            throw new StoreException(
+                    ("%s of %s needs %s of disk, which is more than the %s that may be used%s."
+                                    + " Allow more with --disk.")
+                            .formatted(
+                                    key.fileName(),
+                                    key.modelId(),
+                                    ByteSizes.formatRoundedUp(bytes),
+                                    ByteSizes.format(index.maxBytes()),
+                                    reservation.pinnedBytes() == 0
+                                            ? ""
+                                            : " in addition to the %s of shards that are in use or have no other copy"
+                                                    .formatted(
+                                                            ByteSizes.format(
+                                                                    reservation.pinnedBytes()))));
+        }
+    }
+
+    private void download(
+            StoredKey key,
+            ShardLayout layout,
+            PieceFetcher fetcher,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        StoredPaths paths = paths(key);
+        try {
+            if (prepare(paths, layout, progress, cancellation)) {
+                return;
+            }
+            index.invalidate(key);
+            try (PartialFile file =
+                    PartialFile.open(paths, layout, opener, progress, cancellation)) {
+                new ParallelFetch(fetcher, cancellation).run(file.missing());
+                file.finish();
+            }
+        } catch (IOException e) {
+            throw toStoreException(key, paths, e);
+        }
+    }
+
+    /**
+     * Verifies or discards the files of an earlier run.
+     *
+     * @return true if the file is complete and intact
+     */
+    private boolean prepare(
+            StoredPaths paths,
+            ShardLayout layout,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws IOException {
+        String expected = PieceIndex.of(layout).encode();
+        Files.createDirectories(paths.file().toAbsolutePath().getParent());
+        if (!Files.exists(paths.pieces()) || !Files.readString(paths.pieces()).equals(expected)) {
+            paths.delete();
+            Files.writeString(paths.pieces(), expected);
+            Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
+            return false;
+        }
+        Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
+        return Files.exists(paths.file())
+                && FileVerifier.verify(paths, layout, progress, cancellation);
+    }
+
+    /** Converts an I/O error into a user-facing one. If the disk is full, deletes the download. */
+    private StoreException toStoreException(StoredKey key, StoredPaths paths, IOException failure) {
+        long free = usableSpace(directory);
+        String message = String.valueOf(failure.getMessage());
+        boolean full = message.contains("No space left") || message.contains("not enough space");
+        if (!full) {
+            return new StoreException(
+                    "%s could not be written: %s".formatted(paths.file(), failure), failure);
+        }
+        try {
+            paths.delete();
+        } catch (IOException e) {
+            LOG.warn("{} could not be deleted: {}", paths.partial(), e.toString());
+        }
+        return new StoreException(
+                ("the disk under %s is full (%s left), so %s of %s could not be stored."
+                                + " Free some space or lower --disk.")
+                        .formatted(
+                                paths.file().getParent(),
+                                ByteSizes.format(free),
+                                key.fileName(),
+                                key.modelId()),
+                failure);
+    }
+
+    private static long usableSpace(Path path) {
+        try {
+            Path parent = path.toAbsolutePath().getParent();
+            return Files.exists(path) || parent == null
+                    ? Files.getFileStore(path).getUsableSpace()
+                    : usableSpace(parent);
+        } catch (IOException e) {
+            return 0;
+        }
+    }
+
+    @Override
+    public Optional<Handle> find(String modelId, String piece) {
+        return index.locateAndPin(modelId::equals, held -> held.name().equals(piece))
+                .flatMap(this::open);
+    }
+
+    @Override
+    public Optional<Handle> findInAnyVersion(String modelId, Piece piece) {
+        return index.locateAndPin(
+                        other -> ShardKey.haveSameName(modelId, other), piece::hasSameContent)
+                .flatMap(this::open);
+    }
+
+    private Optional<Handle> open(StoreIndex.Location location) {
+        Runnable release = () -> index.unpin(location.key());
+        try {
+            FileChannel channel =
+                    FileChannel.open(paths(location.key()).file(), StandardOpenOption.READ);
+            Piece piece = location.placed().piece();
+            return Optional.of(
+                    new FileRange(
+                            channel,
+                            location.placed().position(),
+                            piece.bytes(),
+                            RunOnce.of(() -> close(channel, release))));
+        } catch (IOException e) {
+            release.run();
+            LOG.warn("Cannot open a stored file: {}", e.toString());
+            return Optional.empty();
+        }
+    }
+
+    private static void close(FileChannel channel, Runnable release) {
+        try (channel) {
+            release.run();
+        } catch (IOException e) {
+            LOG.debug("closing a stored file failed", e);
+        }
+    }
+
+    private StoredPaths paths(StoredKey key) {
+        return StoredPaths.of(directory.resolve(key.modelId()), key.fileName());
+    }
+}

@@ -1,0 +1,103 @@
+package coop.sahkar.model.store.publish;
+
+import coop.sahkar.model.folder.OllamaStore;
+import coop.sahkar.model.gguf.DefaultName;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufModel;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorSummary;
+import coop.sahkar.model.store.piece.Piece;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Objects;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** A model on this machine's disk. */
+public final class LocalModel implements ModelOrigin {
+    /** A repository's folder in the Hugging Face cache, or as LM Studio and git name it. */
+    private static final Pattern REPOSITORY_FOLDER =
+            Pattern.compile("models--.+?--(.+)|(.+)[-_.](?i:gguf)");
+
+    /** The deepest layout is {@code REPOSITORY/snapshots/COMMIT/QUANTIZATION/FILE}. */
+    private static final int MAX_REPOSITORY_DEPTH = 4;
+
+    private final GgufFile file;
+    private final String fileName;
+
+    private LocalModel(GgufFile file, String fileName) {
+        this.file = file;
+        this.fileName = fileName;
+    }
+
+    /**
+     * Opens a model.
+     *
+     * @param path a GGUF file, any part of a split model, or an Ollama manifest
+     */
+    public static LocalModel open(Path path) throws IOException {
+        String fileName = OllamaStore.nameOf(path).orElse(String.valueOf(path.getFileName()));
+        return new LocalModel(GgufFile.open(OllamaStore.weights(path)), fileName);
+    }
+
+    /** Returns the absolute path of the GGUF file. */
+    Path path() {
+        return file.path().toAbsolutePath().normalize();
+    }
+
+    @Override
+    public GgufModel model() {
+        return file.model();
+    }
+
+    @Override
+    public String fileName() {
+        return fileName;
+    }
+
+    @Override
+    public String defaultName() {
+        Path path = path();
+        Path folder = path.resolveSibling("").getFileName();
+        return DefaultName.of(
+                model(), fileName, repository(path), folder == null ? "" : folder.toString());
+    }
+
+    private static String repository(Path path) {
+        int folders = path.getNameCount() - 1;
+        for (int i = folders - 1; i >= Math.max(0, folders - MAX_REPOSITORY_DEPTH); i--) {
+            Matcher name = REPOSITORY_FOLDER.matcher(path.getName(i).toString());
+            if (name.matches()) {
+                return Objects.requireNonNullElse(name.group(1), name.group(2));
+            }
+        }
+        return "";
+    }
+
+    @Override
+    public List<TensorSummary> scan(int threads, ProgressListener progress)
+            throws IOException, InterruptedException {
+        return file.scan(threads, progress);
+    }
+
+    @Override
+    public List<String> addresses() {
+        return List.of();
+    }
+
+    @Override
+    public boolean requiresServing() {
+        return true;
+    }
+
+    @Override
+    public ServedCatalog serve(String modelId, List<Piece> pieces) throws IOException {
+        return PublishedFile.open(file.parts(), modelId, pieces);
+    }
+
+    @Override
+    public void close() {
+        file.close();
+    }
+}

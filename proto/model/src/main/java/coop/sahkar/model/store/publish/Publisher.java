@@ -1,0 +1,209 @@
+package coop.sahkar.model.store.publish;
+
+import coop.sahkar.model.gguf.ManifestBuilder;
+import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.Projector;
+import coop.sahkar.model.gguf.TensorSummary;
+import coop.sahkar.model.gguf.ZeroCheck;
+import coop.sahkar.model.store.ModelsClient;
+import coop.sahkar.model.store.ShardStore;
+import coop.sahkar.model.store.fetch.Sources;
+import coop.sahkar.model.store.piece.ManifestCodec;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.proto.v1.Manifest;
+import coop.sahkar.proto.v1.PublishReply;
+import coop.sahkar.proto.v1.PublishRequest;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Publishes a GGUF model: builds its manifest, serves it and registers it with a coordinator. */
+public final class Publisher {
+    private Publisher() {}
+
+    /**
+     * Publishes a local model. Reads the whole model once.
+     *
+     * @param path a GGUF file or any part of a split model
+     * @param progress receives hashing progress
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
+     */
+    public static Publication publish(Path path, PublishOptions options, ProgressListener progress)
+            throws StoreException, InterruptedException {
+        try {
+            return publish(LocalModel.open(path), options, progress);
+        } catch (IOException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /**
+     * Publishes a local or remote model. Reads the whole model once.
+     *
+     * @param origin closed together with the publication, or on failure
+     * @param progress receives hashing progress
+     * @throws StoreException if the model is unsupported or no coordinator accepts it
+     */
+    public static Publication publish(
+            ModelOrigin origin, PublishOptions options, ProgressListener progress)
+            throws StoreException, InterruptedException {
+        return publish(origin, options, progress, _ -> {});
+    }
+
+    /** Publishes a model, and passes its id to {@code beforeRegistration} once it has been read. */
+    public static Publication publish(
+            ModelOrigin origin,
+            PublishOptions options,
+            ProgressListener progress,
+            Consumer<String> beforeRegistration)
+            throws StoreException, InterruptedException {
+        boolean succeeded = false;
+        try {
+            List<String> externalSources = new ArrayList<>(options.sources());
+            externalSources.addAll(origin.addresses());
+            for (String source : externalSources) {
+                throwIfPresent(Sources.validate(source));
+                throwIfPresent(Sources.validateSplit(source, origin.model().partBytes().size()));
+            }
+            String name = options.name().isEmpty() ? origin.defaultName() : options.name();
+            new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
+            List<TensorSummary> summaries = origin.scan(options.threads(), progress);
+            Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
+            List<String> digests = TensorSummary.digests(summaries);
+            ModelManifest manifest = buildManifest(origin, name, options.chatTemplate(), digests);
+            Optional<ModelManifest> previous = previousVersion(manifest, options);
+            String previousTemplate = previous.map(ModelManifest::chatTemplate).orElse("");
+            if (options.chatTemplate().isEmpty() && !previousTemplate.isEmpty()) {
+                manifest = buildManifest(origin, name, previousTemplate, digests);
+            }
+            // A version that only adds a projector takes over the name without being asked to.
+            boolean addsProjector =
+                    manifest.projector().isPresent()
+                            && previousTemplate.equals(manifest.chatTemplate())
+                            && previous.filter(other -> other.projector().isEmpty()).isPresent();
+            beforeRegistration.accept(manifest.id());
+            PublishOptions resolved =
+                    options.withChatTemplate(manifest.chatTemplate())
+                            .withReplace(options.replace() || addsProjector);
+            Publication published =
+                    serveAndRegister(origin, manifest, warning, externalSources, resolved);
+            succeeded = true;
+            return published;
+        } catch (IOException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        } finally {
+            if (!succeeded) {
+                origin.close();
+            }
+        }
+    }
+
+    private static ModelManifest buildManifest(
+            ModelOrigin origin, String name, String chatTemplate, List<String> digests)
+            throws IOException {
+        ModelManifest manifest =
+                new ManifestBuilder(origin.model(), name, chatTemplate).build(digests);
+        Optional<Projector> projector = origin.projector();
+        return projector.isPresent()
+                ? ManifestBuilder.addProjector(manifest, projector.get())
+                : manifest;
+    }
+
+    /**
+     * Returns the manifest under which the same file was published with this name, this one if
+     * possible; empty if it never was.
+     */
+    private static Optional<ModelManifest> previousVersion(
+            ModelManifest manifest, PublishOptions options)
+            throws StoreException, InterruptedException {
+        ModelsClient client =
+                new ModelsClient(options.coordinators(), options.transport(), options.time());
+        List<String> ids = client.findIdsByName(manifest.name());
+        if (ids.contains(manifest.id())) {
+            return Optional.of(manifest);
+        }
+        for (String id : ids) {
+            ModelManifest other = client.manifest(id);
+            if (other.tensors().equals(manifest.tensors())
+                    && other.keyValues().equals(manifest.keyValues())) {
+                return Optional.of(other);
+            }
+        }
+        return Optional.empty();
+    }
+
+    private static void throwIfPresent(Optional<String> problem) throws StoreException {
+        if (problem.isPresent()) {
+            throw new StoreException(problem.get());
+        }
+    }
+
+    private static Publication serveAndRegister(
+            ModelOrigin origin,
+            ModelManifest manifest,
+            Optional<String> warning,
+            List<String> externalSources,
+            PublishOptions options)
+            throws IOException, StoreException, InterruptedException {
+        ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), ShardStore.pieces(manifest));
+        PublisherServer server = null;
+        boolean succeeded = false;
+        try {
+            if (options.serve()) {
+                server = PublisherServer.start(manifest.id(), served, options);
+                server.offer(options); // first, so that no assignment lacks the relays
+            }
+            List<String> sources = sources(server, externalSources);
+            PublishReply reply = register(manifest, sources, options);
+            succeeded = true;
+            return new Publication(
+                    reply.getModelId(),
+                    sources,
+                    reply.getAlreadyPublished(),
+                    options.chatTemplate(),
+                    warning,
+                    server,
+                    served,
+                    origin);
+        } finally {
+            if (!succeeded) {
+                Publication.close(server, served);
+            }
+        }
+    }
+
+    private static List<String> sources(
+            @Nullable PublisherServer server, List<String> externalSources) throws StoreException {
+        List<String> sources = new ArrayList<>();
+        if (server != null) {
+            sources.add(server.source());
+        }
+        sources.addAll(externalSources);
+        if (sources.isEmpty()) {
+            throw new StoreException(
+                    "the model has no download source; serve the file from this machine or specify a source");
+        }
+        return sources;
+    }
+
+    static PublishReply register(
+            ModelManifest manifest, List<String> sources, PublishOptions options)
+            throws IOException, StoreException, InterruptedException {
+        Manifest wire = ManifestCodec.encode(manifest);
+        PublishRequest.Builder request =
+                PublishRequest.newBuilder()
+                        .setManifest(wire)
+                        .addAllSources(sources)
+                        .setReplace(options.replace());
+        if (options.minStages() != PublishOptions.KEEP_MIN_STAGES) {
+            request.setMinStages(options.minStages());
+        }
+        return new ModelsClient(options.coordinators(), options.transport(), options.time())
+                .publish(request.build());
+    }
+}

@@ -1,0 +1,250 @@
+package coop.sahkar.model.gguf;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalLong;
+import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class ShardMetadataTest {
+    @TempDir Path folder;
+
+    private Metadata published = new MetadataBuilder().build();
+
+    /** Publishes a random model with modified metadata or extra tensors. */
+    private ModelManifest publish(
+            RandomModel model,
+            UnaryOperator<MetadataBuilder> change,
+            Map<String, GgufLayout.TensorSpec> extraTensors)
+            throws IOException, InterruptedException {
+        Path plain = folder.resolve("plain.gguf");
+        Path changed = folder.resolve("changed.gguf");
+        model.write(plain, ProgressListener.NONE);
+        try (GgufFile file = GgufFile.open(plain)) {
+            MetadataBuilder keys = new MetadataBuilder().copy(file.metadata(), key -> true);
+            List<GgufLayout.TensorSpec> slots = new ArrayList<>();
+            for (GgufTensor tensor : file.tensors()) {
+                slots.add(new GgufLayout.TensorSpec(tensor.name(), tensor.type(), tensor.shape()));
+            }
+            slots.addAll(extraTensors.values());
+            GgufLayout layout = GgufLayout.of(change.apply(keys).build(), slots);
+            GgufWriter.write(
+                    layout, (index, offset, destination) -> false, changed, ProgressListener.NONE);
+        }
+        try (GgufFile file = GgufFile.open(changed)) {
+            published = file.metadata();
+            return ManifestBuilder.build(file, "changed", 1, ProgressListener.NONE);
+        }
+    }
+
+    private static List<MetadataValue> u32Values(long... values) {
+        List<MetadataValue> u32Values = new ArrayList<>();
+        for (long value : values) {
+            u32Values.add(new MetadataValue.IntValue(ValueType.U32, value));
+        }
+        return u32Values;
+    }
+
+    @Test
+    void arraysWithAnEntryForEachBlockAreSliced() throws Exception {
+        RandomModel model = RandomModel.small(Architecture.LLAMA, TensorType.F16, 1);
+        ModelManifest manifest =
+                publish(
+                        model,
+                        keys ->
+                                keys.array(
+                                                "llama.attention.head_count_kv",
+                                                ValueType.U32,
+                                                u32Values(2, 4, 2, 8, 2, 1))
+                                        .array(
+                                                "llama.rope.dimension_sections",
+                                                ValueType.U32,
+                                                u32Values(1, 2, 3, 4, 5, 6)),
+                        Map.of());
+        Metadata shard = ShardPlan.of(manifest, new Span(1, 4), published).metadata();
+        assertThat(shard.array("llama.attention.head_count_kv").orElseThrow().items())
+                .isEqualTo(u32Values(4, 2, 8));
+        assertThat(shard.arrayLength("llama.rope.dimension_sections")).isEqualTo(6);
+        MemoryProfile sizes = ModelSizes.of(manifest).footprint().profile();
+        long perHead = 4L * model.headLength();
+        assertThat(sizes.kvBytesPerPosition().toList())
+                .containsExactly(
+                        2 * perHead, 4 * perHead, 2 * perHead, 8 * perHead, 2 * perHead, perHead);
+        assertThat(sizes.kvBytesPerPosition().sum(new Span(1, 4))).isEqualTo(14 * perHead);
+    }
+
+    @Test
+    void ropeFactorsGoIntoEveryShard() throws Exception {
+        ModelManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
+                        keys -> keys,
+                        Map.of(
+                                "rope",
+                                new GgufLayout.TensorSpec(
+                                        "rope_freqs.weight", TensorType.F32, List.of(16L))));
+        for (int block = 0; block < manifest.blockCount(); block++) {
+            assertThat(ShardPlan.of(manifest, new Span(block, block + 1), published).tensors())
+                    .extracting(ShardTensor::name)
+                    .containsOnlyOnce("rope_freqs.weight", "output_norm.weight");
+        }
+    }
+
+    @Test
+    void everyShardUsesTheSameRopeFactorsRegardlessOfContextSize() throws Exception {
+        ModelManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.PHI3, TensorType.F16, 1),
+                        keys -> keys.u32("phi3.rope.scaling.original_context_length", 4096),
+                        Map.of());
+        for (Span span : List.of(new Span(0, 2), new Span(2, 4), new Span(4, 6))) {
+            Metadata shard = ShardPlan.of(manifest, span, published).metadata();
+            assertThat(shard.integer("phi3.rope.scaling.original_context_length")).hasValue(1);
+        }
+    }
+
+    @Test
+    void multiTokenPredictionLayersAreOmitted() throws Exception {
+        RandomModel model = RandomModel.small(Architecture.GLM4MOE, TensorType.F16, 1);
+        ModelManifest manifest = publish(model, keys -> keys, Map.of());
+        assertThat(published.integer("glm4moe.block_count")).hasValue(model.blocks() + 1L);
+        assertThat(manifest.blockCount()).isEqualTo(model.blocks());
+        assertThat(ModelSizes.of(manifest).footprint().blockBytes().toList())
+                .hasSize(model.blocks());
+        ShardPlan tail = ShardPlan.of(manifest, new Span(1, model.blocks()), published);
+        assertThat(tail.metadata().keys()).doesNotContain("glm4moe.nextn_predict_layers");
+        assertThat(tail.metadata().integer("glm4moe.leading_dense_block_count")).hasValue(1);
+        assertThat(tail.sourceTensors())
+                .extracting(TensorEntry::name)
+                .noneMatch(n -> n.contains("nextn"));
+    }
+
+    @Test
+    void windowOfOldPhi3FilesIsWrittenOut() {
+        Metadata mini =
+                new MetadataBuilder()
+                        .u32("phi3.context_length", 4096)
+                        .u32("phi3.attention.head_count_kv", 32)
+                        .build();
+        assertThat(ShardMetadata.phi3Window(mini, 32)).isEqualTo(OptionalLong.of(2047));
+        assertThat(ShardMetadata.phi3Window(mini, 24)).isEmpty();
+        Metadata explicit =
+                new MetadataBuilder()
+                        .copy(mini, key -> true)
+                        .u32("phi3.attention.sliding_window", 100)
+                        .build();
+        assertThat(ShardMetadata.phi3Window(explicit, 32)).isEqualTo(OptionalLong.of(100));
+    }
+
+    @Test
+    void headCountsThatAreNotOnePerBlockAreRefused() {
+        for (MetadataValue wrong :
+                List.of(
+                        new MetadataValue.ArrayValue(ValueType.U32, u32Values(2, 2, 2)),
+                        new MetadataValue.ArrayValue(
+                                ValueType.ARRAY,
+                                List.of(new MetadataValue.ArrayValue(ValueType.U32, u32Values(2)))),
+                        new MetadataValue.StringValue("2"),
+                        new MetadataValue.IntValue(ValueType.I32, -2))) {
+            assertThatThrownBy(() ->
+                            publish(
+                                    RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
+                                    keys -> keys.put("llama.attention.head_count_kv", wrong),
+                                    Map.of()))
+                    .isInstanceOf(GgufException.class)
+                    .hasMessageContaining(
+                            "llama.attention.head_count_kv is missing, out of range or not given");
+        }
+    }
+
+    @Test
+    void newTypesAndArchitecturesNeedANewLibrary() throws Exception {
+        RandomModel old = RandomModel.small(Architecture.LLAMA, TensorType.F16, 1);
+        assertThat(publish(old, keys -> keys, Map.of()).minRelease()).isEqualTo(LlamaRelease.B4916);
+        RandomModel recent = RandomModel.small(Architecture.QWEN3, TensorType.F16, 1);
+        assertThat(publish(recent, keys -> keys, Map.of()).minRelease())
+                .isEqualTo(LlamaRelease.V0_5);
+        GgufLayout.TensorSpec slot =
+                new GgufLayout.TensorSpec("blk.0.attn_gate.weight", TensorType.MXFP4, List.of(32L));
+        assertThat(publish(old, keys -> keys, Map.of("a", slot)).minRelease())
+                .isEqualTo(LlamaRelease.V0_5);
+    }
+
+    @Test
+    void splitFileKeysAreRemoved() throws Exception {
+        ModelManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
+                        keys -> keys.u32("split.count", 1).u32("split.no", 0),
+                        Map.of());
+        assertThat(ShardPlan.of(manifest, new Span(0, 6), published).metadata().keys())
+                .doesNotContain("split.count", "split.no")
+                .contains("tokenizer.ggml.tokens");
+    }
+
+    @Test
+    void anEarlyGlm52IsSplitAtTheIndexersThatLlamaCppAssumes() throws Exception {
+        RandomModel model =
+                RandomModel.small(Architecture.GLM_DSA, TensorType.Q4_0, 1).withBlocks(11);
+        String types = "glm-dsa.attention.indexer.types";
+        ModelManifest manifest =
+                publish(
+                        model,
+                        keys ->
+                                new MetadataBuilder()
+                                        .copy(keys.build(), key -> !key.equals(types))
+                                        .u32("glm-dsa.context_length", 1 << 20),
+                        Map.of());
+
+        assertThat(manifest.splitPoints().starts()).containsExactly(0, 1, 2, 6, 10);
+        assertThat(ShardPlan.of(manifest, new Span(2, 10), published).metadata().integers(types, 8))
+                .contains(List.of(1L, 0L, 0L, 0L, 1L, 0L, 0L, 0L));
+    }
+
+    @Test
+    void aDeepseekV4KeepsItsLastLayerIfItOnlyDeclaresAnMtpLayer() throws Exception {
+        RandomModel model = RandomModel.small(Architecture.DEEPSEEK4, TensorType.Q4_0, 1);
+        ModelManifest manifest =
+                publish(model, keys -> keys.u32("deepseek4.nextn_predict_layers", 1), Map.of());
+
+        assertThat(manifest.blockCount()).isEqualTo(model.blocks());
+    }
+
+    @Test
+    void onlyTheHeadHoldsAndPaysForTheEngramTable() throws Exception {
+        ModelManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.DEEPSEEK41, TensorType.Q4_0, 1),
+                        keys -> keys,
+                        Map.of());
+        ModelFootprint footprint = ModelSizes.of(manifest).footprint();
+        Cuts cuts = manifest.splitPoints();
+
+        assertThat(cuts.starts()).containsExactly(0, 3, 5);
+        for (int unit = 0; unit < cuts.units(); unit++) {
+            Span span = cuts.span(unit, unit + 1);
+            List<TensorEntry> tensors = ShardPlan.of(manifest, span, published).sourceTensors();
+            assertThat(
+                            tensors.stream()
+                                    .anyMatch(tensor ->
+                                            tensor.name()
+                                                    .equals(ModelFootprint.PER_LAYER_EMBEDDING)))
+                    .isEqualTo(span.isHead());
+            assertThat(footprint.weightBytes(span))
+                    .isEqualTo(tensors.stream().mapToLong(TensorEntry::bytes).sum());
+        }
+    }
+}

@@ -1,0 +1,119 @@
+package coop.sahkar.donor;
+
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.WindowsProcess;
+import coop.sahkar.worker.agent.config.WorkerException;
+import coop.sahkar.worker.agent.config.WorkerIdentity;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.function.UnaryOperator;
+
+/** A worker's data folder as commands see it: its controls, and the worker that may run there. */
+public record WorkerFolder(Path path) {
+    private static final long POLL_MILLIS = 50;
+
+    /** A worker that is starting or loading a large shard reads its controls late. */
+    private static final Duration RESPONSE_TIMEOUT = Duration.ofMinutes(2);
+
+    /** The saved controls with a change applied; nothing is written. */
+    public Controls controls(UnaryOperator<Controls> change) {
+        try {
+            return change.apply(Controls.read(path).orElse(Controls.NONE)).validate();
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+        } catch (IOException e) {
+            throw failure("read", e);
+        }
+    }
+
+    /** Changes and saves the controls. */
+    public Controls update(UnaryOperator<Controls> change) {
+        Controls controls = controls(change);
+        try {
+            controls.write(path);
+        } catch (IOException e) {
+            throw failure("saved", e);
+        }
+        return controls;
+    }
+
+    private CommandFailure failure(String action, IOException cause) {
+        return new CommandFailure(
+                ExitCode.FAILED,
+                "The worker's limits in %s cannot be %s (%s)."
+                        .formatted(path, action, FileErrors.reason(cause)),
+                cause);
+    }
+
+    /** The process id of the worker that runs here. */
+    public Optional<Long> workerPid() {
+        try {
+            return WorkerIdentity.lockHolderPid(path);
+        } catch (WorkerException e) {
+            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /** Asks the worker to drain and exit. Windows has no signal for that, so there it is a file. */
+    public void requestDrain(ProcessHandle worker) {
+        if (!worker.supportsNormalTermination()) {
+            try {
+                Files.write(drainRequest(worker.pid()), new byte[0]);
+            } catch (IOException e) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        "%s cannot be written (%s).".formatted(path, FileErrors.reason(e)),
+                        e);
+            }
+        } else if (!worker.destroy()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "Process %d could not be signalled; does it belong to another user?"
+                            .formatted(worker.pid()));
+        }
+    }
+
+    /** True, once, if {@link #requestDrain} has left a file for this process. */
+    public boolean takeDrainRequest() {
+        return WindowsProcess.IS_WINDOWS
+                && drainRequest(ProcessHandle.current().pid()).toFile().delete();
+    }
+
+    public DrainProgressFile drainProgress(ProcessHandle worker) {
+        return new DrainProgressFile(path, worker.pid());
+    }
+
+    private Path drainRequest(long pid) {
+        return path.resolve("drain-" + pid);
+    }
+
+    /** Waits until the worker has applied a pause or its end; empty if no worker is running. */
+    public Optional<WorkerState> awaitApplied(Controls controls) throws InterruptedException {
+        long deadline = System.nanoTime() + RESPONSE_TIMEOUT.toNanos();
+        while (workerPid().isPresent()) {
+            try {
+                Optional<WorkerState> state =
+                        WorkerState.read(path)
+                                .filter(one -> one.appliedPause().equals(controls.pausedUntil()));
+                if (state.isPresent()) {
+                    return state;
+                }
+            } catch (IOException e) {
+                throw failure("read", e);
+            }
+            if (System.nanoTime() - deadline > 0) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        "The change is saved, but the worker has not applied it. If it is of an older version, stop it with 'sahkar drain' and start it again.");
+            }
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+        }
+        return Optional.empty();
+    }
+}

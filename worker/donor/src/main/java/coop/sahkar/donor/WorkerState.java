@@ -1,0 +1,60 @@
+package coop.sahkar.donor;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.EnumMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+
+/**
+ * What a worker is doing, in the file {@code state} of its data folder, for other commands.
+ *
+ * @param pauseReason why it is paused, with its memory freed; empty if it runs
+ * @param appliedPause the end of the donor's pause that it has last read
+ * @param problems its current problems
+ * @param pauseWarning which models are down while it is paused; empty if none
+ */
+public record WorkerState(
+        String pauseReason,
+        Instant appliedPause,
+        Map<Problems.Kind, String> problems,
+        String pauseWarning) {
+    private static final String FILE = "state";
+
+    /** Reads the state; empty if no worker of this release has run here. */
+    public static Optional<WorkerState> read(Path folder) throws IOException {
+        return PropertyFiles.read(folder.resolve(FILE))
+                .map(values -> {
+                    Map<Problems.Kind, String> problems = new EnumMap<>(Problems.Kind.class);
+                    for (Problems.Kind kind : Problems.Kind.values()) {
+                        problems.compute(kind, (_, _) -> values.get(key(kind)));
+                    }
+                    return new WorkerState(
+                            values.getOrDefault("pause-reason", ""),
+                            Instant.ofEpochMilli(PropertyFiles.number(values, "applied-pause")),
+                            problems,
+                            values.getOrDefault("pause-warning", ""));
+                });
+    }
+
+    void write(Path folder) throws IOException {
+        Map<String, String> values =
+                new TreeMap<>(
+                        Map.of(
+                                "pause-reason",
+                                pauseReason,
+                                "pause-warning",
+                                pauseWarning,
+                                "applied-pause",
+                                Long.toString(appliedPause.toEpochMilli())));
+        problems.forEach((kind, message) -> values.put(key(kind), message));
+        PropertyFiles.write(folder.resolve(FILE), values);
+    }
+
+    private static String key(Problems.Kind kind) {
+        return "problem." + kind.name().toLowerCase(Locale.ROOT);
+    }
+}

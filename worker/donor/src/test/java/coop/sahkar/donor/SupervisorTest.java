@@ -1,0 +1,496 @@
+package coop.sahkar.donor;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.PoolNotice;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.worker.agent.config.WorkerException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.ZoneId;
+import java.time.ZoneOffset;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.OptionalDouble;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Tests the donor's controls against a fake worker, machine and clock. It is Monday, 12:00. */
+class SupervisorTest {
+    private static final Duration SAMPLE = Duration.ofMillis(Conditions.SAMPLE_MILLIS);
+
+    @TempDir private Path folder;
+    private final ManualTime time = new ManualTime();
+    private final List<String> lines = new ArrayList<>();
+    private final Problems problems = new Problems(time::now, lines::add);
+    private final FakeWorker worker = new FakeWorker();
+    private final FakeMachine machine = new FakeMachine();
+    private Supervisor supervisor;
+
+    private static final class FakeWorker implements Supervisor.Worker {
+        @Nullable Controls runningWith;
+        int starts;
+        long stopsInSeconds;
+        long handoverSeconds;
+        int handovers;
+        long resumesInSeconds = -1;
+        DonorTerms terms = DonorTerms.getDefaultInstance();
+        PoolNotice notice = PoolNotice.getDefaultInstance();
+        long tokens;
+        long bytes;
+        boolean moved;
+        String failure = "";
+        Runnable onStop = () -> {};
+
+        @Override
+        public void start(Controls controls) throws WorkerException {
+            assertThat(runningWith).isNull();
+            starts++;
+            if (!failure.isEmpty()) {
+                throw new WorkerException(failure);
+            }
+            runningWith = controls;
+            moved = false;
+        }
+
+        @Override
+        public void stop() {
+            assertThat(runningWith).isNotNull();
+            runningWith = null;
+            onStop.run();
+        }
+
+        @Override
+        public long handoverSeconds() {
+            return handoverSeconds;
+        }
+
+        @Override
+        public void beginHandover() {
+            handovers++;
+        }
+
+        @Override
+        public boolean needsRestart() {
+            return moved;
+        }
+
+        @Override
+        public void announceStop(long inSeconds) {
+            stopsInSeconds = inSeconds;
+        }
+
+        @Override
+        public void announceTerms(DonorTerms announced) {
+            terms = announced;
+        }
+
+        @Override
+        public void announcePause(long inSeconds) {
+            resumesInSeconds = inSeconds;
+        }
+
+        @Override
+        public PoolNotice notice() {
+            return notice;
+        }
+
+        @Override
+        public String layers() {
+            return "";
+        }
+
+        @Override
+        public long tokens() {
+            return tokens;
+        }
+
+        @Override
+        public long trafficBytes() {
+            return bytes;
+        }
+
+        @Override
+        public String activity() {
+            return "Serving";
+        }
+    }
+
+    private final class FakeMachine implements Sensors, Supervisor.Sleep {
+        ZoneId zone = ZoneOffset.UTC;
+        boolean awake;
+        @Nullable Instant lastInput = Instant.EPOCH;
+        double cpu;
+        double gpu;
+        boolean battery;
+
+        @Override
+        public Optional<Duration> inputIdleTime() {
+            return Optional.ofNullable(lastInput).map(at -> Duration.between(at, time.now()));
+        }
+
+        @Override
+        public double otherCpuLoad() {
+            return cpu;
+        }
+
+        @Override
+        public OptionalDouble gpuLoad() {
+            return gpu < 0 ? OptionalDouble.empty() : OptionalDouble.of(gpu);
+        }
+
+        @Override
+        public Optional<String> prevent(boolean prevent) {
+            awake = prevent;
+            return Optional.empty();
+        }
+
+        @Override
+        public boolean isOnBattery() {
+            return battery;
+        }
+    }
+
+    @BeforeEach
+    void start() throws Exception {
+        Controls controls = Controls.read(folder).orElse(Controls.NONE);
+        supervisor =
+                new Supervisor(
+                        folder,
+                        controls,
+                        worker,
+                        machine,
+                        machine,
+                        problems,
+                        time,
+                        () -> machine.zone,
+                        lines::add);
+        supervisor.start();
+    }
+
+    @AfterEach
+    void stopClock() {
+        time.close();
+    }
+
+    private void restartProcess() throws Exception {
+        supervisor.close();
+        worker.runningWith = null;
+        worker.tokens = 0;
+        worker.bytes = 0;
+        start();
+    }
+
+    private void change(UnaryOperator<Controls> change) throws Exception {
+        change.apply(supervisor.status().controls()).write(folder);
+        supervisor.tick();
+    }
+
+    private void set(Limit limit, String text) throws Exception {
+        change(controls -> controls.with(limit, text));
+    }
+
+    /** Moves the clock, and returns the status line. */
+    private String after(Duration duration) throws InterruptedException {
+        time.jump(duration);
+        supervisor.tick();
+        String activity = supervisor.status().activity();
+        assertThat(worker.runningWith != null)
+                .as(activity)
+                .isEqualTo(activity.matches("Serving|Handing over.*"));
+        return activity;
+    }
+
+    private String afterSustainedLoad() throws InterruptedException {
+        for (int i = 1; i < Conditions.BUSY_SAMPLES; i++) {
+            assertThat(after(SAMPLE)).isEqualTo("Serving");
+        }
+        return after(SAMPLE);
+    }
+
+    @Test
+    void aPauseOutlastsARestartAndEndsByItself() throws Exception {
+        change(controls -> controls.withPauseUntil(time.now().plus(Duration.ofHours(2))));
+        restartProcess();
+
+        assertThat(after(Duration.ofMinutes(119))).isEqualTo("Paused until Mon 1 Jun 14:00");
+        assertThat(WorkerState.read(folder).orElseThrow().pauseReason())
+                .isEqualTo("Paused until Mon 1 Jun 14:00");
+        assertThat(after(Duration.ofMinutes(1))).isEqualTo("Serving");
+    }
+
+    @Test
+    void itRunsInItsHoursAndAnnouncesTheirEnd() throws Exception {
+        set(Limit.HOURS, "10pm-7am");
+
+        assertThat(after(Duration.ZERO))
+                .isEqualTo("Paused outside its hours, until Mon 1 Jun 22:00");
+        assertThat(after(Duration.ofHours(10))).isEqualTo("Serving");
+        assertThat(worker.stopsInSeconds).isEqualTo(9 * 3600);
+        assertThat(after(Duration.ofHours(9).minusMinutes(10))).isEqualTo("Serving");
+        assertThat(worker.stopsInSeconds).isEqualTo(600);
+        assertThat(after(Duration.ofMinutes(10))).endsWith("until Tue 2 Jun 22:00");
+    }
+
+    /** Runs until 40 minutes before its hours end, with sessions that take 50 minutes to move. */
+    private String approachTheEndOfItsHours(PoolNotice.Builder notice) throws Exception {
+        worker.notice = notice.build();
+        worker.handoverSeconds = 50 * 60;
+        set(Limit.HOURS, "11am-2pm");
+        assertThat(after(Duration.ofHours(1))).isEqualTo("Serving");
+        return after(Duration.ofMinutes(20));
+    }
+
+    @Test
+    void theHandoverStartsInTimeToBeDoneWhenTheHoursEnd() throws Exception {
+        assertThat(approachTheEndOfItsHours(PoolNotice.newBuilder().setPoolName("pool")))
+                .startsWith("Handing over");
+        assertThat(worker.resumesInSeconds).isBetween(21 * 3600L + 2399, 21 * 3600L + 2400);
+        assertThat(after(Duration.ofMinutes(39))).startsWith("Handing over");
+        assertThat(worker.handovers).isOne();
+        assertThat(worker.starts).isOne();
+        assertThat(after(Duration.ofMinutes(1))).startsWith("Paused outside its hours");
+    }
+
+    @Test
+    void aWorkerThatAModelDependsOnServesUntilItsHoursEnd() throws Exception {
+        var notice = PoolNotice.newBuilder().setPoolName("pool").addDependentModels("large");
+        assertThat(approachTheEndOfItsHours(notice)).isEqualTo("Serving");
+        assertThat(worker.handovers).isZero();
+    }
+
+    @Test
+    void aHandoverDelaysNoPauseAndEndsIfTheHoursAreExtended() throws Exception {
+        approachTheEndOfItsHours(PoolNotice.newBuilder().setPoolName("pool"));
+        set(Limit.HOURS, "11am-6pm");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+        assertThat(worker.starts).isEqualTo(2);
+
+        assertThat(after(Duration.ofHours(4))).startsWith("Handing over");
+        machine.lastInput = time.now();
+        set(Limit.WHEN_IDLE, "10m");
+        assertThat(after(SAMPLE)).startsWith("Paused");
+        assertThat(worker.runningWith).isNull();
+    }
+
+    @Test
+    void inputPausesItUntilTheMachineIsIdleAgain() throws Exception {
+        set(Limit.WHEN_IDLE, "10m");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+
+        machine.lastInput = time.now();
+
+        assertThat(after(SAMPLE))
+                .isEqualTo("Paused until this machine has been idle for 10 minutes");
+        assertThat(after(Duration.ofMinutes(9))).startsWith("Paused");
+        assertThat(after(Duration.ofMinutes(1))).isEqualTo("Serving");
+    }
+
+    @Test
+    void sustainedLoadOfOtherProgramsPausesIt() throws Exception {
+        set(Limit.WHEN_IDLE, "1m");
+        machine.cpu = 0.5;
+        assertThat(afterSustainedLoad()).startsWith("Paused");
+
+        machine.cpu = 0.1;
+        assertThat(after(Duration.ofMinutes(1))).isEqualTo("Serving");
+
+        machine.gpu = 0.9;
+        assertThat(afterSustainedLoad()).startsWith("Paused");
+    }
+
+    @Test
+    void itsOwnGpuLoadDoesNotPauseIt() throws Exception {
+        set(Limit.WHEN_IDLE, "1m");
+        machine.gpu = 1;
+
+        for (int i = 0; i < 10 * Conditions.BUSY_SAMPLES; i++) {
+            worker.tokens += 50;
+            assertThat(after(SAMPLE)).isEqualTo("Serving");
+        }
+    }
+
+    @Test
+    void theDonorIsToldOnceIfInputCannotBeSeen() throws Exception {
+        machine.lastInput = null;
+        set(Limit.WHEN_IDLE, "1m");
+
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+        assertThat(lines).filteredOn(line -> line.contains("input cannot be seen")).hasSize(1);
+    }
+
+    @Test
+    void theBatteryPausesItOnlyIfTheDonorAsks() throws Exception {
+        machine.battery = true;
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+
+        set(Limit.ON_BATTERY, "pause");
+        assertThat(after(SAMPLE)).isEqualTo("Paused while this machine is on battery");
+
+        machine.battery = false;
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+    }
+
+    @Test
+    void monthlyTrafficIsCountedAcrossRestartsAndRenewed() throws Exception {
+        set(Limit.MONTHLY_TRAFFIC, "2G");
+        worker.bytes = 1L << 30;
+        restartProcess();
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+
+        worker.bytes = 1L << 30;
+
+        assertThat(after(Duration.ofDays(29)))
+                .isEqualTo("Paused until next month: its 2.0 GiB of traffic are used up");
+        assertThat(after(Duration.ofDays(1))).isEqualTo("Serving");
+    }
+
+    @Test
+    void tokensAreCountedByDayAndInTotal() throws Exception {
+        worker.tokens = 100;
+        restartProcess();
+        time.jump(Duration.ofDays(1));
+        worker.tokens = 20;
+        supervisor.tick();
+
+        assertThat(supervisor.status().given())
+                .isEqualTo(new Contribution(LocalDate.of(2026, 6, 2), 20, 120, 0));
+    }
+
+    @Test
+    void onlyAChangeOfResourcesOrOfTheMachineRestartsIt() throws Exception {
+        set(Limit.HOURS, "8-20");
+        assertThat(worker.starts).isEqualTo(1);
+
+        for (Limit limit : List.of(Limit.MEMORY, Limit.VRAM, Limit.DISK, Limit.UPLOAD)) {
+            set(limit, "2G");
+            assertThat(Objects.requireNonNull(worker.runningWith).number(limit)).hasValue(2L << 30);
+        }
+        worker.moved = true;
+        supervisor.tick();
+
+        assertThat(worker.starts).isEqualTo(6);
+    }
+
+    @Test
+    void aDamagedOrDeletedFileLiftsNoLimit() throws Exception {
+        set(Limit.MEMORY, "4G");
+        Files.writeString(folder.resolve(Controls.FILE), "memory=lots\n");
+        supervisor.tick();
+        assertThat(WorkerState.read(folder).orElseThrow().problems().get(Problems.Kind.CONTROLS))
+                .contains("sahkar limits --memory default");
+
+        Files.delete(folder.resolve(Controls.FILE));
+        supervisor.tick();
+
+        assertThat(worker.starts).isEqualTo(2);
+        assertThat(Controls.read(folder).orElseThrow().text(Limit.MEMORY)).isEqualTo("4G");
+        assertThat(WorkerState.read(folder).orElseThrow().problems()).isEmpty();
+    }
+
+    @Test
+    void aFailedRestartIsReportedAndRetried() throws Exception {
+        worker.failure = "the port is in use";
+        set(Limit.MEMORY, "4G");
+        worker.failure = "";
+
+        assertThat(after(Duration.ofMillis(Supervisor.RETRY_MILLIS - 1)))
+                .isEqualTo("Stopped by a problem");
+        assertThat(problems.last().orElseThrow().message()).endsWith("the port is in use");
+        assertThat(after(Duration.ofMillis(1))).isEqualTo("Serving");
+    }
+
+    @Test
+    void aTickIsDueEveryTwoSecondsAndAsSoonAsTheControlsChange() throws Exception {
+        Controls.NONE.write(folder);
+        Files.setLastModifiedTime(folder.resolve(Controls.FILE), FileTime.fromMillis(1_000));
+        supervisor.tick();
+        assertThat(supervisor.isDue()).isFalse();
+
+        Controls.NONE.withPauseUntil(Controls.FOREVER).write(folder);
+        assertThat(supervisor.isDue()).isTrue();
+
+        supervisor.tick();
+        assertThat(supervisor.isDue()).isFalse();
+        time.advance(Duration.ofSeconds(2));
+        assertThat(supervisor.isDue()).isTrue();
+    }
+
+    @Test
+    void aShutdownDuringARestartPreventsTheNextStart() throws Exception {
+        worker.moved = true;
+        worker.onStop = supervisor::release;
+        supervisor.tick();
+        assertThat(worker.runningWith).isNull();
+        assertThat(worker.starts).isOne();
+    }
+
+    @Test
+    void thePoolLearnsItsHoursAndWhenItReturns() throws Exception {
+        set(Limit.HOURS, "11am-1pm");
+        set(Limit.UNLOAD_IDLE, "10m");
+
+        BitSet open = BitSet.valueOf(worker.terms.getOpenHours().toByteArray());
+        assertThat(open.cardinality()).isEqualTo(14);
+        assertThat(open.get(0, 24).stream()).containsExactly(11, 12);
+        assertThat(worker.terms.getUnloadIdleSeconds()).isEqualTo(600);
+        assertThat(after(Duration.ofHours(1))).startsWith("Paused");
+        assertThat(worker.resumesInSeconds).isEqualTo(22 * 3600);
+    }
+
+    @Test
+    void aPauseNamesTheModelsThatItTakesDown() throws Exception {
+        worker.notice = PoolNotice.newBuilder().addDependentModels("tiny").build();
+
+        change(controls -> controls.withPauseUntil(Controls.FOREVER));
+
+        assertThat(worker.resumesInSeconds).isZero();
+        assertThat(WorkerState.read(folder).orElseThrow().pauseWarning())
+                .isEqualTo("Without this machine, the pool cannot serve tiny.");
+    }
+
+    @Test
+    void theMachineIsKeptAwakeOnlyWhileItRunsOnMainsPowerWithTheDonorsConsent() throws Exception {
+        assertThat(machine.awake).isTrue();
+        machine.battery = true;
+        var _ = after(Duration.ofMillis(Conditions.POWER_MILLIS));
+        assertThat(machine.awake).isFalse();
+        machine.battery = false;
+        var _ = after(Duration.ofMillis(Conditions.POWER_MILLIS));
+        assertThat(machine.awake).isTrue();
+        set(Limit.KEEP_AWAKE, "off");
+        assertThat(machine.awake).isFalse();
+        set(Limit.KEEP_AWAKE, "default");
+        assertThat(machine.awake).isTrue();
+        change(controls -> controls.withPauseUntil(Controls.FOREVER));
+        assertThat(machine.awake).isFalse();
+    }
+
+    @Test
+    void hoursFollowTheMachineIntoAnotherZone() throws Exception {
+        set(Limit.HOURS, "10pm-7am");
+        assertThat(after(SAMPLE)).startsWith("Paused");
+        machine.zone = ZoneId.of("Pacific/Auckland");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+    }
+
+    @Test
+    void theDonorIsToldIfTheGpuLoadCannotBeRead() throws Exception {
+        machine.gpu = -1;
+        set(Limit.WHEN_IDLE, "1m");
+        assertThat(after(SAMPLE)).isEqualTo("Serving");
+        assertThat(lines).filteredOn(line -> line.contains("GPU's load cannot be read")).hasSize(1);
+    }
+}

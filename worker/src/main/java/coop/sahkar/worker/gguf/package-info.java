@@ -1,5 +1,0 @@
-/** GGUF files, model manifests, and the shards built from them. */
-@NullMarked
-package coop.sahkar.worker.gguf;
-
-import org.jspecify.annotations.NullMarked;

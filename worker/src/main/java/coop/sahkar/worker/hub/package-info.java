@@ -1,5 +1,0 @@
-/** Resolves a model name to its files on a model hub such as Hugging Face. */
-@NullMarked
-package coop.sahkar.worker.hub;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,0 @@
-/** Shard files on disk: writing, verification and the disk budget. */
-@NullMarked
-package coop.sahkar.worker.store.disk;
-
-import org.jspecify.annotations.NullMarked;

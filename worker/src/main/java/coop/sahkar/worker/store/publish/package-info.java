@@ -1,5 +1,0 @@
-/** Reads a model to publish and serves its tensors to workers. */
-@NullMarked
-package coop.sahkar.worker.store.publish;
-
-import org.jspecify.annotations.NullMarked;
