@@ -5,7 +5,7 @@ import coop.sahkar.coordinator.copies.CopyRetention.Absence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PublicationPhase;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.model.store.piece.StoreException;
@@ -232,7 +232,7 @@ public final class ModelCopies implements AutoCloseable {
 
     private ServedCopy copy(ModelRecord model, PoolState state, List<String> sources)
             throws StoreException, IOException, InterruptedException {
-        ModelManifest manifest =
+        GgufManifest manifest =
                 ManifestCodec.decode(Manifest.parseFrom(model.manifest().encoded().bytes()));
         Path own = folder.resolve(model.id());
         if (!Files.exists(own)) {

@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.deploy.cli.model.ModelLocator;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.Cancellation;
@@ -122,7 +122,7 @@ class PublishProjectorIT {
     private void checkCopies(InProcessPool pool, Path model, String textId, String visionId)
             throws Exception {
         ModelsClient models = new ModelsClient(pool.gateways(), Transport.OPEN, TestDefaults.TIME);
-        ModelManifest vision = models.manifest(visionId);
+        GgufManifest vision = models.manifest(visionId);
         PublishOptions options = PublishOptions.local(pool.gateways(), TestDefaults.TIME);
         Cancellation none = new Cancellation();
         Path projector = RandomVisionModel.projectorOf(model);

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -81,7 +81,7 @@ class GoldenRingTest {
 
     private void launch() throws Exception {
         try (GgufFile file = GgufFile.open(TestModels.tiny())) {
-            ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
             for (int i = 0; i < 3; i++) {
                 Span span = new Span(2 * i, 2 * i + 2);
                 Path shard = folder.resolve("shard-" + i + ".gguf");

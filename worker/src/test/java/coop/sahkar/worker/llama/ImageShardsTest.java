@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.ShardAssembler;
@@ -160,7 +160,7 @@ class ImageShardsTest {
                 .withBlocks(12)
                 .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest =
+            GgufManifest manifest =
                     ManifestBuilder.addProjector(
                             ManifestBuilder.build(file, "random", 1, ProgressListener.NONE),
                             new Projector(1, "0".repeat(64), "", 0, !tile.causal()));

@@ -8,10 +8,10 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.GgufWriter;
 import coop.sahkar.model.gguf.ManifestBuilder;
 import coop.sahkar.model.gguf.MetadataBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
@@ -109,7 +109,7 @@ class LlamaEncoderTest {
         return file;
     }
 
-    private static ModelManifest publish(Path model) throws Exception {
+    private static GgufManifest publish(Path model) throws Exception {
         try (GgufFile file = GgufFile.open(model)) {
             return ManifestBuilder.build(file, "encoder", 1, ProgressListener.NONE);
         }
@@ -131,7 +131,7 @@ class LlamaEncoderTest {
     @CsvSource({"bert,1", "bert,2", "bert,3", "nomic-bert,1", "gemma-embedding,1"})
     void aTextHasTheSameVectorAloneAndInABatch(String architecture, int pooling) throws Exception {
         Path file = write(architecture, pooling);
-        ModelManifest manifest = publish(file);
+        GgufManifest manifest = publish(file);
         assertThat(manifest.granularity()).as("it is never split").isEqualTo(LAYERS);
         assertThat(ModelSizes.of(manifest).footprint().profile().encoder()).isTrue();
         List<Input> inputs = List.of(input(10, 5), input(10, 30), input(50, 13));

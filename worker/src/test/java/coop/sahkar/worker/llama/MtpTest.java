@@ -8,8 +8,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -285,7 +285,7 @@ class MtpTest {
 
         Chain(Path model, boolean split, boolean mtp) throws Exception {
             try (GgufFile file = GgufFile.open(model)) {
-                ModelManifest manifest =
+                GgufManifest manifest =
                         ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
                 int blocks = manifest.blockCount();
                 int cut = manifest.splitPoints().starts().getLast();

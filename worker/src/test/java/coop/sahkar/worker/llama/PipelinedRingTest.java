@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.EditedModel;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -177,8 +177,7 @@ class PipelinedRingTest {
 
     private void load(Path model, boolean mtp) throws Exception {
         try (GgufFile file = GgufFile.open(model)) {
-            ModelManifest manifest =
-                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             int cut = manifest.granularity();
             for (Span span : List.of(new Span(0, cut), new Span(cut, manifest.blockCount()))) {
                 Path path = folder.resolve(opened.size() + ".gguf");

@@ -3,8 +3,8 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -38,7 +38,7 @@ class QuantizedRowsTest {
     void theNextTokensDistributionBarelyChanges() throws Exception {
         List<LlamaModel> shards = new ArrayList<>();
         try (GgufFile file = GgufFile.open(TestModels.real())) {
-            ModelManifest manifest = ManifestBuilder.build(file, "real", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "real", 1, ProgressListener.NONE);
             int layers = manifest.blockCount() / STAGES;
             for (int i = 0; i < STAGES; i++) {
                 Path shard = folder.resolve(i + ".gguf");

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
@@ -130,7 +130,7 @@ class ResidentMemoryTest {
 
         long largest = 0;
         try (GgufFile file = GgufFile.open(model)) {
-            ModelManifest manifest = ManifestBuilder.build(file, "model", 2, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "model", 2, ProgressListener.NONE);
             ModelFootprint footprint = ModelSizes.of(manifest).footprint();
             Cuts cuts = manifest.splitPoints();
             for (Span span :

@@ -8,8 +8,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.EditedModel;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -176,8 +176,7 @@ class ShardExactnessTest {
         random.write(path, ProgressListener.NONE);
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest =
-                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest)) {
                 whole = unsharded.run(random.vocabulary());
@@ -219,8 +218,7 @@ class ShardExactnessTest {
                         .write(folder.resolve("scaled.gguf"));
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(scaled)) {
-            ModelManifest manifest =
-                    ManifestBuilder.build(file, "scaled", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "scaled", 1, ProgressListener.NONE);
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(scaled), manifest);
                     Chain without = Chain.of(arena, library, List.of(unscaled), manifest)) {
@@ -274,8 +272,7 @@ class ShardExactnessTest {
         random.write(path, ProgressListener.NONE);
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest =
-                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest);
                     Chain one = Chain.of(arena, library, writeShards(file, manifest, 1), manifest);
                     Chain three =
@@ -314,7 +311,7 @@ class ShardExactnessTest {
                         1)
                 .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest = ManifestBuilder.build(file, "wide", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "wide", 1, ProgressListener.NONE);
             try (LlamaModel model =
                             LlamaModel.load(
                                     TestModels.preferred(),
@@ -343,8 +340,7 @@ class ShardExactnessTest {
                 .write(path, ProgressListener.NONE);
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest =
-                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             List<Path> shards = writeShards(file, manifest, 2);
             try (Chain chain = Chain.of(arena, TestModels.preferred(), shards, manifest)) {
                 LlamaStage head = chain.stages().getFirst();
@@ -412,7 +408,7 @@ class ShardExactnessTest {
         }
     }
 
-    private static List<Span> spans(ModelManifest manifest, int stages) {
+    private static List<Span> spans(GgufManifest manifest, int stages) {
         Cuts cuts = manifest.splitPoints();
         int maxSpans = maxSpans(manifest);
         List<Span> spans = new ArrayList<>();
@@ -422,11 +418,11 @@ class ShardExactnessTest {
         return spans;
     }
 
-    private static int maxSpans(ModelManifest manifest) {
+    private static int maxSpans(GgufManifest manifest) {
         return manifest.splitPoints().units();
     }
 
-    private List<Path> writeShards(GgufFile file, ModelManifest manifest, int stages)
+    private List<Path> writeShards(GgufFile file, GgufManifest manifest, int stages)
             throws Exception {
         List<Path> shards = new ArrayList<>();
         for (Span span : spans(manifest, stages)) {
@@ -441,7 +437,7 @@ class ShardExactnessTest {
     /** A pipeline of stages in one process and on one thread. */
     private record Chain(List<LlamaModel> models, List<LlamaStage> stages, List<BatchInput> rows)
             implements AutoCloseable {
-        static Chain of(Arena arena, LlamaLibrary library, List<Path> files, ModelManifest manifest)
+        static Chain of(Arena arena, LlamaLibrary library, List<Path> files, GgufManifest manifest)
                 throws StageException {
             int count = files.size();
             List<LlamaModel> models = new ArrayList<>();

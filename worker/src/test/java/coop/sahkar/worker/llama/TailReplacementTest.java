@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.TextFormat;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -64,7 +64,7 @@ class TailReplacementTest {
     @BeforeAll
     void load(@TempDir Path folder) throws Exception {
         try (GgufFile file = GgufFile.open(TestModels.tiny())) {
-            ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
             for (RouteStage routeStage : List.of(HEAD, TAIL, SPARE)) {
                 Path shard = folder.resolve(routeStage.workerId() + ".gguf");
                 ShardPlan plan = ShardPlan.of(manifest, routeStage.span(), file.metadata());

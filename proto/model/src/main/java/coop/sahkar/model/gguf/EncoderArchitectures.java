@@ -27,7 +27,7 @@ public final class EncoderArchitectures {
     }
 
     /** Explains why an encoder yields neither one vector nor one score per text; else empty. */
-    static Optional<String> outputProblem(ModelManifest manifest) {
+    static Optional<String> outputProblem(GgufManifest manifest) {
         String prefix = manifest.architecture() + ".";
         Optional<TensorEntry> classifier = manifest.tensor(ModelFootprint.CLASSIFIER);
         if (classifier.isPresent()) {

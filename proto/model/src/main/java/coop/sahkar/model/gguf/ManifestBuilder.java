@@ -30,7 +30,7 @@ public final class ManifestBuilder {
      *
      * @throws GgufException if the pool cannot serve the model
      */
-    public static ModelManifest build(
+    public static GgufManifest build(
             GgufFile file, String name, int threads, ProgressListener progress)
             throws IOException, InterruptedException {
         ManifestBuilder builder = new ManifestBuilder(file.model(), name, "");
@@ -54,7 +54,7 @@ public final class ManifestBuilder {
      * @param digests hex SHA-256 of each tensor's data, in the model's order
      * @throws GgufException if the pool cannot serve the model
      */
-    public ModelManifest build(List<String> digests) throws GgufException {
+    public GgufManifest build(List<String> digests) throws GgufException {
         ModelShape shape =
                 ModelShape.of(
                         model.metadata(),
@@ -74,8 +74,8 @@ public final class ManifestBuilder {
         }
         Metadata metadata = metadata();
         KeyValueSection keyValues = keyValues();
-        ModelManifest manifest =
-                new ModelManifest(
+        GgufManifest manifest =
+                new GgufManifest(
                         name,
                         ModelDigest.of(metadata, keyValues, tensors),
                         shape.id(),
@@ -100,13 +100,13 @@ public final class ManifestBuilder {
      *
      * @throws GgufException if the projector's description is invalid
      */
-    public static ModelManifest addProjector(ModelManifest model, Projector projector)
+    public static GgufManifest addProjector(GgufManifest model, Projector projector)
             throws GgufException {
         MetadataBuilder builder = new MetadataBuilder().copy(model.metadata(), _ -> true);
         projector.write(builder);
         Metadata metadata = builder.build();
-        ModelManifest manifest =
-                new ModelManifest(
+        GgufManifest manifest =
+                new GgufManifest(
                         model.name(),
                         ModelDigest.of(metadata, model.keyValues(), model.tensors()),
                         model.architecture(),
@@ -126,20 +126,20 @@ public final class ManifestBuilder {
     }
 
     private Metadata metadata() {
-        Metadata retained = ModelManifest.filterMetadata(model.metadata());
+        Metadata retained = GgufManifest.filterMetadata(model.metadata());
         if (chatTemplate.isEmpty() && model.partBytes().size() == 1) {
             return retained;
         }
         MetadataBuilder builder = new MetadataBuilder().copy(retained, _ -> true);
         if (!chatTemplate.isEmpty()) {
-            builder.text(ModelManifest.CHAT_TEMPLATE_KEY, chatTemplate);
+            builder.text(GgufManifest.CHAT_TEMPLATE_KEY, chatTemplate);
         }
         if (model.partBytes().size() > 1) {
             List<MetadataValue> bytes = new ArrayList<>();
             model.partBytes()
                     .forEach(partSize ->
                             bytes.add(new MetadataValue.IntValue(ValueType.U64, partSize)));
-            builder.array(ModelManifest.PART_BYTES_KEY, ValueType.U64, bytes);
+            builder.array(GgufManifest.PART_BYTES_KEY, ValueType.U64, bytes);
         }
         return builder.build();
     }

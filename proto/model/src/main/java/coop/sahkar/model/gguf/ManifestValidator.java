@@ -20,10 +20,10 @@ import java.util.regex.Pattern;
 public final class ManifestValidator {
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]*");
 
-    private final ModelManifest manifest;
+    private final GgufManifest manifest;
     private final String displayName;
 
-    private ManifestValidator(ModelManifest manifest) {
+    private ManifestValidator(GgufManifest manifest) {
         this.manifest = manifest;
         this.displayName = "the manifest of " + GgufCursor.sanitize(manifest.name());
     }
@@ -33,7 +33,7 @@ public final class ManifestValidator {
      *
      * @throws GgufException describing the first problem found
      */
-    public static void validate(ModelManifest manifest) throws GgufException {
+    public static void validate(GgufManifest manifest) throws GgufException {
         new ManifestValidator(manifest).check();
     }
 
@@ -42,12 +42,12 @@ public final class ManifestValidator {
      *
      * @throws GgufException if the manifest was not built from them
      */
-    public static void validateKeyValues(ModelManifest manifest, Metadata metadata)
+    public static void validateKeyValues(GgufManifest manifest, Metadata metadata)
             throws GgufException {
         ManifestValidator validator = new ManifestValidator(manifest);
         validator.rejectIf(
-                !ModelManifest.filterMetadata(metadata)
-                                .equals(ModelManifest.filterMetadata(manifest.metadata()))
+                !GgufManifest.filterMetadata(metadata)
+                                .equals(GgufManifest.filterMetadata(manifest.metadata()))
                         || metadata.keys().size() != manifest.keyValues().count(),
                 "its metadata is not that of the published file");
         long tokens = metadata.arrayLength("tokenizer.ggml.tokens");
@@ -97,7 +97,7 @@ public final class ManifestValidator {
                 "it has GGUF version %d; only versions 2 and 3 are supported"
                         .formatted(manifest.ggufVersion()));
         rejectIf(
-                manifest.metadata().keys().stream().anyMatch(ModelManifest::isTokenizerKey),
+                manifest.metadata().keys().stream().anyMatch(GgufManifest::isTokenizerKey),
                 "its metadata holds keys of the tokenizer");
         rejectIf(
                 section.bytes() < 1

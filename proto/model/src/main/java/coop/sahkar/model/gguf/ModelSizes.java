@@ -25,7 +25,7 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
      *
      * @throws GgufException if the manifest would not pass {@link ManifestValidator}
      */
-    public static ModelSizes of(ModelManifest manifest) throws GgufException {
+    public static ModelSizes of(GgufManifest manifest) throws GgufException {
         Map<String, Long> bytes = new LinkedHashMap<>();
         manifest.tensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
         ModelSizes sizes =
@@ -121,7 +121,7 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
     }
 
     /** Query heads per layer; 0 if the number varies or is not given. */
-    public static int attentionHeads(ModelManifest manifest) {
+    public static int attentionHeads(GgufManifest manifest) {
         return attentionHeads(manifest.metadata(), manifest.architecture());
     }
 

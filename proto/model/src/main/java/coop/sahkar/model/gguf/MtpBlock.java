@@ -39,7 +39,7 @@ final class MtpBlock {
                         .collect(Collectors.toUnmodifiableSet());
     }
 
-    static MtpBlock of(ModelManifest manifest) {
+    static MtpBlock of(GgufManifest manifest) {
         Architecture architecture = Architecture.ofId(manifest.architecture()).orElseThrow();
         return new MtpBlock(
                 new Hyperparameters(architecture, manifest.metadata()),

@@ -56,7 +56,7 @@ final class ShardMetadata {
     /** Multiplier for token embeddings; must not apply to an upstream stage's hidden states. */
     private static final String EMBEDDING_SCALE_KEY = "embedding_scale";
 
-    private final ModelManifest manifest;
+    private final GgufManifest manifest;
     private final Metadata source;
     private final Span span;
     private final String prefix;
@@ -65,7 +65,7 @@ final class ShardMetadata {
     /** 1 if the shard has the {@link MtpBlock}, else 0. */
     private final int mtpBlocks;
 
-    private ShardMetadata(ModelManifest manifest, Span span, Metadata source, boolean mtp) {
+    private ShardMetadata(GgufManifest manifest, Span span, Metadata source, boolean mtp) {
         this.mtpBlocks = mtp ? 1 : 0;
         this.manifest = manifest;
         this.source = source;
@@ -81,7 +81,7 @@ final class ShardMetadata {
      *     span does not need them
      * @param mtp whether the shard has the {@link MtpBlock}
      */
-    static Metadata of(ModelManifest manifest, Span span, Metadata source, boolean mtp) {
+    static Metadata of(GgufManifest manifest, Span span, Metadata source, boolean mtp) {
         return new ShardMetadata(manifest, span, source, mtp).build();
     }
 
@@ -142,9 +142,9 @@ final class ShardMetadata {
     }
 
     private boolean keeps(String key) {
-        return (manifest.needsTokenizer(span) || !ModelManifest.isTokenizerKey(key))
+        return (manifest.needsTokenizer(span) || !GgufManifest.isTokenizerKey(key))
                 && (span.isHead() || !key.equals(prefix + SplitPoints.NGRAM_LAYERS_KEY))
-                && !ModelManifest.isPublisherKey(key)
+                && !GgufManifest.isPublisherKey(key)
                 && !key.equals(prefix + MTP_LAYERS_KEY)
                 && !key.startsWith("split.");
     }

@@ -42,7 +42,7 @@ public final class ShardPlan {
     }
 
     /** Plans the shard of {@code span} without a multi-token prediction block. */
-    public static ShardPlan of(ModelManifest manifest, Span span, Metadata keyValues)
+    public static ShardPlan of(GgufManifest manifest, Span span, Metadata keyValues)
             throws GgufException {
         return of(manifest, span, keyValues, false);
     }
@@ -52,12 +52,12 @@ public final class ShardPlan {
      *
      * @param manifest must have passed {@link ManifestValidator}
      * @param keyValues all key-value pairs of the published file if the span {@linkplain
-     *     ModelManifest#needsTokenizer needs the tokenizer}, otherwise the manifest's
+     *     GgufManifest#needsTokenizer needs the tokenizer}, otherwise the manifest's
      * @param mtp whether to include the multi-token prediction block, if {@link #canHaveMtp}
      * @throws GgufException if the model cannot be split there, or the key-value pairs belong to
      *     another model
      */
-    public static ShardPlan of(ModelManifest manifest, Span span, Metadata keyValues, boolean mtp)
+    public static ShardPlan of(GgufManifest manifest, Span span, Metadata keyValues, boolean mtp)
             throws GgufException {
         if (!manifest.splitPoints().allow(span)) {
             throw new GgufException(
@@ -80,7 +80,7 @@ public final class ShardPlan {
     }
 
     /** True for the tail of a model that has a usable multi-token prediction block. */
-    public static boolean canHaveMtp(ModelManifest manifest, Span span) {
+    public static boolean canHaveMtp(GgufManifest manifest, Span span) {
         return span.isTail(manifest.blockCount()) && MtpBlock.of(manifest).isUsable();
     }
 
@@ -139,7 +139,7 @@ public final class ShardPlan {
 
     /** Selects the tensors of one shard. */
     private static final class TensorSelector {
-        private final ModelManifest manifest;
+        private final GgufManifest manifest;
         private final Span span;
 
         /** The span, and the MTP block after it if the shard has that. */
@@ -150,7 +150,7 @@ public final class ShardPlan {
         private final boolean outputRequired;
         private final List<ShardTensor> selected = new ArrayList<>();
 
-        TensorSelector(ModelManifest manifest, Span span, boolean mtp) {
+        TensorSelector(GgufManifest manifest, Span span, boolean mtp) {
             this.layers = new Span(span.first(), span.end() + (mtp ? 1 : 0));
             this.needsEmbedding = span.isHead() || (mtp && MtpBlock.of(manifest).needsEmbedding());
             this.manifest = manifest;

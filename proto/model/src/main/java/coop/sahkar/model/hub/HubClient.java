@@ -34,14 +34,14 @@ public final class HubClient {
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
     private final Time time;
-    private final WebClient web;
+    private final HubConnection web;
 
     /** A hub client on the system clock. */
-    public HubClient(WebClient web) {
+    public HubClient(HubConnection web) {
         this(web, Time.system());
     }
 
-    public HubClient(WebClient web, Time time) {
+    public HubClient(HubConnection web, Time time) {
         this.time = time;
         this.web = web;
     }
@@ -221,7 +221,7 @@ public final class HubClient {
     private HttpResponse<String> getFollowingRedirects(URI uri, Duration timeout)
             throws IOException, InterruptedException {
         URI current = uri;
-        for (int i = 0; i <= WebClient.MAX_REDIRECTS; i++) {
+        for (int i = 0; i <= HubConnection.MAX_REDIRECTS; i++) {
             HttpResponse<String> response =
                     web.httpClient()
                             .send(
@@ -230,7 +230,8 @@ public final class HubClient {
                                             .build(),
                                     HttpResponse.BodyHandlers.ofString());
             Optional<URI> next =
-                    WebClient.redirectTarget(current, response.statusCode(), response.headers());
+                    HubConnection.redirectTarget(
+                            current, response.statusCode(), response.headers());
             if (next.isEmpty()) {
                 return response;
             }

@@ -1,7 +1,7 @@
 package coop.sahkar.model.store;
 
 import coop.sahkar.model.gguf.GgufException;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.Limits;
@@ -77,7 +77,7 @@ public final class ModelsClient {
      *
      * @throws StoreException if no coordinator has it or it is invalid
      */
-    public ModelManifest manifest(String modelId) throws StoreException, InterruptedException {
+    public GgufManifest manifest(String modelId) throws StoreException, InterruptedException {
         GetManifestRequest request = GetManifestRequest.newBuilder().setModelId(modelId).build();
         Manifest wire =
                 callWithRetry(
@@ -85,7 +85,7 @@ public final class ModelsClient {
                         CALL_TIMEOUT_MILLIS + Limits.MAX_MANIFEST_BYTES / MIN_BYTES_PER_MILLI,
                         stub -> stub.getManifest(request));
         try {
-            ModelManifest manifest = ManifestCodec.decode(wire);
+            GgufManifest manifest = ManifestCodec.decode(wire);
             if (!manifest.id().equals(modelId)) {
                 throw new StoreException(
                         "a coordinator returned the manifest of %s instead of %s"

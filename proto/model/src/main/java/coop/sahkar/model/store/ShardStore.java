@@ -1,10 +1,10 @@
 package coop.sahkar.model.store;
 
 import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.KeyValueSection;
 import coop.sahkar.model.gguf.Metadata;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.ShardTensor;
@@ -66,7 +66,7 @@ public final class ShardStore {
 
     /** Obtains a shard that needs no multi-token prediction block. */
     public StoredFile obtain(
-            ModelManifest manifest,
+            GgufManifest manifest,
             Span span,
             List<String> sources,
             FetchProgress progress,
@@ -86,7 +86,7 @@ public final class ShardStore {
      * @throws java.util.concurrent.CancellationException if cancelled
      */
     public StoredFile obtain(
-            ModelManifest manifest,
+            GgufManifest manifest,
             Span span,
             boolean mtp,
             List<String> sources,
@@ -118,7 +118,7 @@ public final class ShardStore {
      * @throws StoreException if the download fails; a retry resumes it
      */
     public StoredFile obtainProjector(
-            ModelManifest manifest,
+            GgufManifest manifest,
             List<String> sources,
             FetchProgress progress,
             Cancellation cancellation)
@@ -140,7 +140,7 @@ public final class ShardStore {
     }
 
     private PieceFetcher fetcher(
-            ModelManifest manifest, List<String> sources, List<Long> partBytes) {
+            GgufManifest manifest, List<String> sources, List<Long> partBytes) {
         List<Source> all = new ArrayList<>();
         all.add(new LocalSource(store));
         for (Source source : Sources.open(sources, partBytes, policy, transport, time)) {
@@ -159,7 +159,7 @@ public final class ShardStore {
 
     /** Returns all key-value pairs, with the tokenizer's, which are not in the manifest. */
     private Metadata fetchKeyValues(
-            ModelManifest manifest, PieceFetcher fetcher, Cancellation cancellation)
+            GgufManifest manifest, PieceFetcher fetcher, Cancellation cancellation)
             throws StoreException, GgufException, InterruptedException {
         ShardLayout layout = layout(keyValues(manifest));
         StoredKey key = StoredKey.keyValues(manifest.id());
@@ -174,7 +174,7 @@ public final class ShardStore {
         }
     }
 
-    public static Piece keyValues(ModelManifest manifest) {
+    public static Piece keyValues(GgufManifest manifest) {
         KeyValueSection section = manifest.keyValues();
         return new Piece(Piece.KEY_VALUES, section.offset(), section.bytes(), section.sha256());
     }
@@ -182,7 +182,7 @@ public final class ShardStore {
     /**
      * Returns every piece of a model; the projector follows the model's files like a further part.
      */
-    public static List<Piece> piecesWithProjector(ModelManifest manifest) {
+    public static List<Piece> piecesWithProjector(GgufManifest manifest) {
         Stream<Piece> projector =
                 manifest.projector().stream()
                         .map(found ->
@@ -195,7 +195,7 @@ public final class ShardStore {
     }
 
     /** Returns the pieces of a model's own files. */
-    public static List<Piece> pieces(ModelManifest manifest) {
+    public static List<Piece> pieces(GgufManifest manifest) {
         return Stream.concat(
                         Stream.of(keyValues(manifest)),
                         manifest.tensors().stream().map(ShardStore::piece))

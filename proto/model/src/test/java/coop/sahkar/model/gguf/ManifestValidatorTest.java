@@ -21,20 +21,20 @@ import org.junit.jupiter.params.provider.ValueSource;
 class ManifestValidatorTest {
     @TempDir static Path folder;
 
-    private static ModelManifest valid;
+    private static GgufManifest valid;
 
     @BeforeAll
     static void publish() throws Exception {
         valid = publish(RandomModel.small(Architecture.LLAMA, TensorType.Q4_K, 11));
     }
 
-    private static ModelManifest publish(RandomModel model) throws Exception {
+    private static GgufManifest publish(RandomModel model) throws Exception {
         Path path = folder.resolve("model.gguf");
         model.write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
             AtomicLong last = new AtomicLong();
             ProgressListener trackMax = (done, total) -> last.accumulateAndGet(done, Math::max);
-            ModelManifest manifest = ManifestBuilder.build(file, "random-1", 3, trackMax);
+            GgufManifest manifest = ManifestBuilder.build(file, "random-1", 3, trackMax);
             assertThat(last)
                     .hasValue(manifest.tensors().stream().mapToLong(TensorEntry::bytes).sum());
             return manifest;
@@ -45,8 +45,8 @@ class ManifestValidatorTest {
      * Builds a manifest with a recomputed digest, so that only the change itself can fail
      * validation.
      */
-    private static ModelManifest with(Metadata metadata, List<TensorEntry> tensors) {
-        return new ModelManifest(
+    private static GgufManifest with(Metadata metadata, List<TensorEntry> tensors) {
+        return new GgufManifest(
                 valid.name(),
                 ModelDigest.of(metadata, valid.keyValues(), tensors),
                 valid.architecture(),
@@ -63,7 +63,7 @@ class ManifestValidatorTest {
                 valid.fileBytes());
     }
 
-    private static ModelManifest withChangedTensor(
+    private static GgufManifest withChangedTensor(
             String tensor, UnaryOperator<TensorEntry> change) {
         List<TensorEntry> tensors = new ArrayList<>(valid.tensors());
         tensors.replaceAll(one -> one.name().equals(tensor) ? change.apply(one) : one);
@@ -180,7 +180,7 @@ class ManifestValidatorTest {
                 metadata(keys -> keys.text("tokenizer.ggml.model", "gpt2")), "is not that of the");
         KeyValueSection two = new KeyValueSection(24, 100, "0".repeat(64), 2);
         assertProblem(
-                new ModelManifest(
+                new GgufManifest(
                         valid.name(),
                         ModelDigest.of(valid.metadata(), two, valid.tensors()),
                         valid.architecture(),
@@ -210,8 +210,8 @@ class ManifestValidatorTest {
 
     @Test
     void inconsistentFieldsAreRejected() {
-        ModelManifest wrongDigest =
-                new ModelManifest(
+        GgufManifest wrongDigest =
+                new GgufManifest(
                         valid.name(),
                         "0".repeat(64),
                         valid.architecture(),
@@ -227,8 +227,8 @@ class ManifestValidatorTest {
                         valid.tensors(),
                         valid.fileBytes());
         assertProblem(wrongDigest, "it declares digest 0000");
-        ModelManifest wrongName =
-                new ModelManifest(
+        GgufManifest wrongName =
+                new GgufManifest(
                         "../x",
                         valid.digest(),
                         valid.architecture(),
@@ -246,7 +246,7 @@ class ManifestValidatorTest {
         assertProblem(wrongName, "the name must be");
     }
 
-    private static void assertProblem(ModelManifest manifest, String message) {
+    private static void assertProblem(GgufManifest manifest, String message) {
         assertThatThrownBy(() -> ManifestValidator.validate(manifest))
                 .isInstanceOf(GgufException.class)
                 .hasMessageContaining(message);

@@ -31,7 +31,7 @@ class MtpBlockTest {
                     new byte[(int) TensorType.F16.bytes(shape)]);
         }
         try (GgufFile file = GgufFile.open(edited.write(folder.resolve("edited.gguf")))) {
-            ModelManifest manifest = ManifestBuilder.build(file, "m", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "m", 1, ProgressListener.NONE);
             ModelFootprint footprint = ModelSizes.of(manifest).footprint();
 
             assertThat(footprint.profile().mtp().isPresent()).isTrue();

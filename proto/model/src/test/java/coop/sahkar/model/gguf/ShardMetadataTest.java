@@ -25,7 +25,7 @@ class ShardMetadataTest {
     private Metadata published = new MetadataBuilder().build();
 
     /** Publishes a random model with modified metadata or extra tensors. */
-    private ModelManifest publish(
+    private GgufManifest publish(
             RandomModel model,
             UnaryOperator<MetadataBuilder> change,
             Map<String, GgufLayout.TensorSpec> extraTensors)
@@ -61,7 +61,7 @@ class ShardMetadataTest {
     @Test
     void arraysWithAnEntryForEachBlockAreSliced() throws Exception {
         RandomModel model = RandomModel.small(Architecture.LLAMA, TensorType.F16, 1);
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(
                         model,
                         keys ->
@@ -88,7 +88,7 @@ class ShardMetadataTest {
 
     @Test
     void ropeFactorsGoIntoEveryShard() throws Exception {
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(
                         RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
                         keys -> keys,
@@ -105,7 +105,7 @@ class ShardMetadataTest {
 
     @Test
     void everyShardUsesTheSameRopeFactorsRegardlessOfContextSize() throws Exception {
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(
                         RandomModel.small(Architecture.PHI3, TensorType.F16, 1),
                         keys -> keys.u32("phi3.rope.scaling.original_context_length", 4096),
@@ -119,7 +119,7 @@ class ShardMetadataTest {
     @Test
     void multiTokenPredictionLayersAreOmitted() throws Exception {
         RandomModel model = RandomModel.small(Architecture.GLM4MOE, TensorType.F16, 1);
-        ModelManifest manifest = publish(model, keys -> keys, Map.of());
+        GgufManifest manifest = publish(model, keys -> keys, Map.of());
         assertThat(published.integer("glm4moe.block_count")).hasValue(model.blocks() + 1L);
         assertThat(manifest.blockCount()).isEqualTo(model.blocks());
         assertThat(ModelSizes.of(manifest).footprint().blockBytes().toList())
@@ -185,7 +185,7 @@ class ShardMetadataTest {
 
     @Test
     void splitFileKeysAreRemoved() throws Exception {
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(
                         RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
                         keys -> keys.u32("split.count", 1).u32("split.no", 0),
@@ -200,7 +200,7 @@ class ShardMetadataTest {
         RandomModel model =
                 RandomModel.small(Architecture.GLM_DSA, TensorType.Q4_0, 1).withBlocks(11);
         String types = "glm-dsa.attention.indexer.types";
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(
                         model,
                         keys ->
@@ -217,7 +217,7 @@ class ShardMetadataTest {
     @Test
     void aDeepseekV4KeepsItsLastLayerIfItOnlyDeclaresAnMtpLayer() throws Exception {
         RandomModel model = RandomModel.small(Architecture.DEEPSEEK4, TensorType.Q4_0, 1);
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(model, keys -> keys.u32("deepseek4.nextn_predict_layers", 1), Map.of());
 
         assertThat(manifest.blockCount()).isEqualTo(model.blocks());
@@ -225,7 +225,7 @@ class ShardMetadataTest {
 
     @Test
     void onlyTheHeadHoldsAndPaysForTheEngramTable() throws Exception {
-        ModelManifest manifest =
+        GgufManifest manifest =
                 publish(
                         RandomModel.small(Architecture.DEEPSEEK41, TensorType.Q4_0, 1),
                         keys -> keys,

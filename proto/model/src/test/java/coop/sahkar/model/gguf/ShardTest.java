@@ -26,7 +26,7 @@ class ShardTest {
         return GgufFile.open(path);
     }
 
-    private GgufFile shard(GgufFile file, ModelManifest manifest, Span span) throws IOException {
+    private GgufFile shard(GgufFile file, GgufManifest manifest, Span span) throws IOException {
         Path path = folder.resolve("shard-" + span.first() + ".gguf");
         ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
         ShardAssembler.assemble(plan, TensorSource.of(file), path, ProgressListener.NONE);
@@ -35,7 +35,7 @@ class ShardTest {
         return shard;
     }
 
-    private static ModelManifest manifest(GgufFile file) throws Exception {
+    private static GgufManifest manifest(GgufFile file) throws Exception {
         return ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
     }
 
@@ -136,7 +136,7 @@ class ShardTest {
         RandomModel random =
                 RandomModel.small(Architecture.GEMMA3, TensorType.Q8_0, 7).withBlocks(14);
         try (GgufFile file = model(random)) {
-            ModelManifest manifest = manifest(file);
+            GgufManifest manifest = manifest(file);
             assertThat(ShardPlan.of(manifest, new Span(6, 14), file.metadata()).span().length())
                     .isEqualTo(8);
             for (Span wrong :
@@ -153,7 +153,7 @@ class ShardTest {
     void everyArchitectureIsGeneratedPublishedAndSharded(Architecture architecture)
             throws Exception {
         try (GgufFile file = model(RandomModel.small(architecture, TensorType.Q8_0, 8))) {
-            ModelManifest manifest = manifest(file);
+            GgufManifest manifest = manifest(file);
             ModelSizes sizes = ModelSizes.of(manifest);
             assertThat(ModelSizes.of(file)).isEqualTo(sizes);
             Span whole = new Span(0, manifest.blockCount());
@@ -188,7 +188,7 @@ class ShardTest {
     @Test
     void recurrentStateSizeLimitsTheSequencesOfAHybridModel() throws Exception {
         try (GgufFile file = model(RandomModel.small(Architecture.QWEN35, TensorType.Q8_0, 8))) {
-            ModelManifest manifest = manifest(file);
+            GgufManifest manifest = manifest(file);
             int cells = 4096;
             long keysAndValues = cells * 2L * (32 + 32) * 2;
             long state = (3 * (128 + 2 * 2 * 32) + 32 * 128) * 4L;

@@ -85,7 +85,7 @@ class SplitFileTest {
     void theManifestOfASplitModelIsConsistent() throws Exception {
         List<Path> parts = SplitFiles.write(whole, directory, "big", 3, false);
         try (GgufFile file = GgufFile.open(parts.get(1))) {
-            ModelManifest manifest = ManifestBuilder.build(file, "big", 1, ProgressListener.NONE);
+            GgufManifest manifest = ManifestBuilder.build(file, "big", 1, ProgressListener.NONE);
             assertThat(manifest.partBytes()).hasSize(3);
             assertThat(manifest.partBytes().get(2)).isEqualTo(Files.size(parts.get(2)));
             assertThat(DefaultName.of(file.model(), parts.get(1).getFileName().toString()))

@@ -52,7 +52,7 @@ class HubClientTest {
     }
 
     private static HubModel find(String typed, Map<String, String> environment) throws Exception {
-        try (WebClient web = WebClient.of(environment, TestDefaults.HANG)) {
+        try (HubConnection web = HubConnection.of(environment, TestDefaults.HANG)) {
             return new HubClient(web, TestDefaults.TIME)
                     .find(HubName.of(typed, "127.0.0.1").orElseThrow());
         }
@@ -124,7 +124,7 @@ class HubClientTest {
 
     @Test
     void anInvalidEndpointIsReported() {
-        assertThatThrownBy(() -> WebClient.of(Map.of("HF_ENDPOINT", "hub"), TestDefaults.HANG))
+        assertThatThrownBy(() -> HubConnection.of(Map.of("HF_ENDPOINT", "hub"), TestDefaults.HANG))
                 .hasMessageContaining("HF_ENDPOINT is \"hub\"");
     }
 

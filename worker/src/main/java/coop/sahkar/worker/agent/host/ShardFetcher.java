@@ -2,7 +2,7 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufFile;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.StoredFile;
@@ -39,7 +39,7 @@ public final class ShardFetcher {
     @FunctionalInterface
     public interface ManifestSource {
         /** Returns the verified manifest of a model. */
-        ModelManifest get(String modelId) throws StoreException, InterruptedException;
+        GgufManifest get(String modelId) throws StoreException, InterruptedException;
     }
 
     /** Notified when a shard is on disk. */
@@ -61,7 +61,7 @@ public final class ShardFetcher {
      *     images
      */
     record Fetched(
-            ModelManifest manifest,
+            GgufManifest manifest,
             StoredFile stored,
             ModelFootprint footprint,
             KvMode kvMode,
@@ -96,7 +96,7 @@ public final class ShardFetcher {
     void fetch(
             HostedShard shard, FetchListener listener, BiConsumer<HostedShard, String> onFailure) {
         try {
-            ModelManifest manifest = manifests.get(shard.key().modelId());
+            GgufManifest manifest = manifests.get(shard.key().modelId());
             boolean mtp = shard.spec.mtp() && options.mtp();
             ModelFootprint full = ModelSizes.of(manifest).footprint();
             ModelFootprint footprint = mtp ? full : full.withoutMtp();
@@ -147,7 +147,7 @@ public final class ShardFetcher {
      * Returns null if the shard serves text only, and records the reason if the model reads images.
      */
     private @Nullable StoredFile fetchProjector(
-            HostedShard shard, ModelManifest manifest, StoredFile weights)
+            HostedShard shard, GgufManifest manifest, StoredFile weights)
             throws InterruptedException {
         Span span = shard.key().span();
         if (!span.isHead() || manifest.projector().isEmpty()) {
@@ -204,7 +204,7 @@ public final class ShardFetcher {
     FetchedDraft fetchDraft(DesiredDraft spec, Cancellation cancellation)
             throws StoreException, InterruptedException {
         try {
-            ModelManifest manifest = manifests.get(spec.modelId());
+            GgufManifest manifest = manifests.get(spec.modelId());
             Span all = new Span(0, manifest.blockCount());
             ModelFootprint footprint = ModelSizes.of(manifest).footprint().asDraft();
             StoredFile stored =
@@ -217,7 +217,7 @@ public final class ShardFetcher {
     }
 
     private StoredFile obtain(
-            ModelManifest manifest,
+            GgufManifest manifest,
             Span span,
             boolean mtp,
             List<String> sourceAddresses,

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.piece.StoreException;
 import java.lang.ref.WeakReference;
 import java.util.HashMap;
@@ -16,21 +16,21 @@ import java.util.concurrent.locks.ReentrantLock;
 public final class SharedManifests implements ShardFetcher.ManifestSource {
     private final ShardFetcher.ManifestSource delegate;
     private final Lock readLock = new ReentrantLock();
-    private final Map<String, WeakReference<ModelManifest>> cache = new HashMap<>();
+    private final Map<String, WeakReference<GgufManifest>> cache = new HashMap<>();
 
     public SharedManifests(ShardFetcher.ManifestSource delegate) {
         this.delegate = delegate;
     }
 
     @Override
-    public ModelManifest get(String modelId) throws StoreException, InterruptedException {
+    public GgufManifest get(String modelId) throws StoreException, InterruptedException {
         readLock.lockInterruptibly();
         try {
             // Always fetch: a republished model may be split differently.
-            ModelManifest fetched = delegate.get(modelId);
+            GgufManifest fetched = delegate.get(modelId);
             cache.values().removeIf(reference -> reference.refersTo(null));
-            WeakReference<ModelManifest> cachedRef = cache.get(modelId);
-            ModelManifest cached = cachedRef == null ? null : cachedRef.get();
+            WeakReference<GgufManifest> cachedRef = cache.get(modelId);
+            GgufManifest cached = cachedRef == null ? null : cachedRef.get();
             if (cached != null && cached.equals(fetched)) {
                 return cached;
             }

@@ -7,8 +7,8 @@ import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.base.Backoff;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Projector;
@@ -61,7 +61,7 @@ class ShardHostTest {
     private static final int CELLS = 512;
 
     private static HttpServer web;
-    private static ModelManifest textModel;
+    private static GgufManifest textModel;
     private static String fileSha256;
 
     @TempDir Path directory;
@@ -74,7 +74,7 @@ class ShardHostTest {
             new SessionDirectory(RingOptions.defaults("w"), _ -> null, PoolClock.from(time));
     private volatile boolean noManifest;
 
-    private ModelManifest manifest;
+    private GgufManifest manifest;
     private ShardHost host;
 
     @BeforeAll
@@ -165,7 +165,7 @@ class ShardHostTest {
         return created;
     }
 
-    private ModelManifest manifest(String modelId) throws StoreException {
+    private GgufManifest manifest(String modelId) throws StoreException {
         if (noManifest) {
             throw new StoreException("nobody has the manifest");
         }

@@ -8,10 +8,10 @@ import coop.sahkar.model.folder.OllamaStore;
 import coop.sahkar.model.gguf.GgufFileName;
 import coop.sahkar.model.gguf.GgufModel;
 import coop.sahkar.model.hub.HubClient;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.hub.HubEndpoint;
 import coop.sahkar.model.hub.HubModel;
 import coop.sahkar.model.hub.HubName;
-import coop.sahkar.model.hub.WebClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.LocalModel;
 import coop.sahkar.model.store.publish.ModelOrigin;
@@ -199,7 +199,7 @@ public final class ModelLocator {
         String similar = "";
         if (BARE_NAME.matcher(reference).matches()
                 && !reference.toLowerCase(Locale.ROOT).endsWith(".gguf")) {
-            try (WebClient web = WebClient.of(environment, CONNECT_TIMEOUT)) {
+            try (HubConnection web = HubConnection.of(environment, CONNECT_TIMEOUT)) {
                 similar =
                         new HubClient(web)
                                 .findSimilar(reference.replace(":latest", "").replace(':', '-'));
@@ -250,7 +250,7 @@ public final class ModelLocator {
             Map<String, String> environment,
             Consumer<String> note)
             throws IOException, StoreException, InterruptedException {
-        WebClient web = WebClient.of(environment, CONNECT_TIMEOUT);
+        HubConnection web = HubConnection.of(environment, CONNECT_TIMEOUT);
         boolean ownedByModel = false;
         try {
             HubModel found = new HubClient(web).find(name);
@@ -271,7 +271,10 @@ public final class ModelLocator {
             note.accept(describe(model.model()));
             return findProjector
                     ? ProjectorLocator.onHub(
-                            model, found, () -> WebClient.of(environment, CONNECT_TIMEOUT), note)
+                            model,
+                            found,
+                            () -> HubConnection.of(environment, CONNECT_TIMEOUT),
+                            note)
                     : model;
         } finally {
             if (!ownedByModel) {

@@ -3,8 +3,8 @@ package coop.sahkar.deploy.cli.model;
 import coop.sahkar.model.folder.OllamaStore;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.Sidecars;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.hub.HubModel;
-import coop.sahkar.model.hub.WebClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.LocalModel;
 import coop.sahkar.model.store.publish.ModelOrigin;
@@ -88,7 +88,10 @@ final class ProjectorLocator {
 
     /** Searches the model's repository. */
     static ModelOrigin onHub(
-            ModelOrigin model, HubModel found, Supplier<WebClient> clients, Consumer<String> note)
+            ModelOrigin model,
+            HubModel found,
+            Supplier<HubConnection> clients,
+            Consumer<String> note)
             throws InterruptedException {
         List<String> reasons = new ArrayList<>();
         for (HubModel candidate : found.projectors().stream().limit(MAX_CANDIDATES).toList()) {

@@ -12,7 +12,7 @@ import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.ModelOrigin;
@@ -167,7 +167,7 @@ public final class PublishCommand extends Subcommand {
                     ExitCode.USAGE,
                     "A coordinator's copy is published as it was; leave out --name, --chat-template, --mmproj, --no-mmproj and --url.");
         }
-        ModelManifest manifest = copy.manifest();
+        GgufManifest manifest = copy.manifest();
         listen.defaultToAddressFacing(
                 pool.addresses().getFirst(), transport.tls().isPresent(), _ -> {});
         PublishOptions options = options("", true, transport);

@@ -5,10 +5,10 @@ import static java.util.Objects.requireNonNull;
 import coop.sahkar.model.gguf.DefaultName;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.GgufWriter;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.ShardTensor;
@@ -45,7 +45,7 @@ final class InProcessPipeline implements AutoCloseable {
             LlamaLibrary library, Path model, List<Span> spans, Path folder, BenchPlan plan)
             throws IOException, InterruptedException {
         try (GgufFile file = GgufFile.open(model)) {
-            ModelManifest manifest =
+            GgufManifest manifest =
                     ManifestBuilder.build(
                             file,
                             DefaultName.of(file.model(), String.valueOf(model.getFileName())),

@@ -2,7 +2,7 @@ package coop.sahkar.model.store.fetch;
 
 import coop.sahkar.base.http.RetryAfter;
 import coop.sahkar.model.gguf.PartName;
-import coop.sahkar.model.hub.WebClient;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.ChunkQueue;
 import coop.sahkar.model.store.piece.Piece;
@@ -41,7 +41,7 @@ public final class HttpSource implements Source {
     private final Time time;
     private final String address;
     private final List<Long> partBytes;
-    private final WebClient client;
+    private final HubConnection client;
     private final int stallMillis;
 
     /** Keyed by the URL of each part. */
@@ -55,7 +55,11 @@ public final class HttpSource implements Source {
      * @param client closed together with this source
      */
     public HttpSource(
-            String address, List<Long> partBytes, WebClient client, int stallMillis, Time time) {
+            String address,
+            List<Long> partBytes,
+            HubConnection client,
+            int stallMillis,
+            Time time) {
         this.time = time;
         this.address = address;
         this.partBytes = List.copyOf(partBytes);
@@ -81,7 +85,7 @@ public final class HttpSource implements Source {
         DownloadLink link = links.computeIfAbsent(range.file(), DownloadLink::new);
         int renewals = 0;
         int redirects = 0;
-        while (redirects <= WebClient.MAX_REDIRECTS) {
+        while (redirects <= HubConnection.MAX_REDIRECTS) {
             URI url =
                     link.get(
                             candidate -> redirectOf(candidate, range.file(), cancellation),
@@ -222,7 +226,7 @@ public final class HttpSource implements Source {
 
     private Outcome classify(URI requested, Range range, HttpResponse.ResponseInfo info) {
         int status = info.statusCode();
-        Optional<URI> next = WebClient.redirectTarget(requested, status, info.headers());
+        Optional<URI> next = HubConnection.redirectTarget(requested, status, info.headers());
         if (next.isPresent()) {
             return new Outcome(status, next.get(), null);
         }

@@ -1,6 +1,6 @@
 package coop.sahkar.model.store.fetch;
 
-import coop.sahkar.model.hub.WebClient;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.Source;
 import coop.sahkar.proto.Limits;
@@ -98,8 +98,8 @@ public final class Sources {
     private static Optional<Source> openHttp(
             String address, List<Long> partBytes, FetchPolicy policy, Time time) {
         try {
-            WebClient web =
-                    WebClient.of(
+            HubConnection web =
+                    HubConnection.of(
                             System.getenv(), Duration.ofMillis(time.stretch(policy.stallMillis())));
             return Optional.of(new HttpSource(address, partBytes, web, policy.stallMillis(), time));
         } catch (IllegalArgumentException e) {

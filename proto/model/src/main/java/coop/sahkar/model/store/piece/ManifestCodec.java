@@ -2,10 +2,10 @@ package coop.sahkar.model.store.piece;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.KeyValueSection;
 import coop.sahkar.model.gguf.ManifestValidator;
 import coop.sahkar.model.gguf.Metadata;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.TensorEntry;
 import coop.sahkar.model.gguf.TensorType;
@@ -30,7 +30,7 @@ public final class ManifestCodec {
      *
      * @throws GgufException if it would not pass {@link ManifestValidator}
      */
-    public static Manifest encode(ModelManifest manifest) throws GgufException {
+    public static Manifest encode(GgufManifest manifest) throws GgufException {
         KeyValueSection keyValues = manifest.keyValues();
         MemoryProfile memory = ModelSizes.of(manifest).footprint().profile();
         Manifest.Builder wire =
@@ -75,7 +75,7 @@ public final class ManifestCodec {
      *
      * @throws GgufException with a user-facing message, if it is invalid
      */
-    public static ModelManifest decode(Manifest wire) throws GgufException {
+    public static GgufManifest decode(Manifest wire) throws GgufException {
         if (wire.getTensorsCount() > Limits.MAX_TENSORS) {
             throw new GgufException(
                     "the manifest lists %d tensors; at most %d are taken"
@@ -87,8 +87,8 @@ public final class ManifestCodec {
         for (TensorEntryMessage tensor : wire.getTensorsList()) {
             tensors.add(tensor(tensor));
         }
-        ModelManifest manifest =
-                new ModelManifest(
+        GgufManifest manifest =
+                new GgufManifest(
                         wire.getName(),
                         hex(wire.getDigest()),
                         wire.getArchitecture(),

@@ -1,7 +1,7 @@
 package coop.sahkar.model.store.publish;
 
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.TensorSummary;
@@ -75,9 +75,9 @@ public final class Publisher {
             List<TensorSummary> summaries = origin.scan(options.threads(), progress);
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
             List<String> digests = TensorSummary.digests(summaries);
-            ModelManifest manifest = buildManifest(origin, name, options.chatTemplate(), digests);
-            Optional<ModelManifest> previous = previousVersion(manifest, options);
-            String previousTemplate = previous.map(ModelManifest::chatTemplate).orElse("");
+            GgufManifest manifest = buildManifest(origin, name, options.chatTemplate(), digests);
+            Optional<GgufManifest> previous = previousVersion(manifest, options);
+            String previousTemplate = previous.map(GgufManifest::chatTemplate).orElse("");
             if (options.chatTemplate().isEmpty() && !previousTemplate.isEmpty()) {
                 manifest = buildManifest(origin, name, previousTemplate, digests);
             }
@@ -103,10 +103,10 @@ public final class Publisher {
         }
     }
 
-    private static ModelManifest buildManifest(
+    private static GgufManifest buildManifest(
             ModelOrigin origin, String name, String chatTemplate, List<String> digests)
             throws IOException {
-        ModelManifest manifest =
+        GgufManifest manifest =
                 new ManifestBuilder(origin.model(), name, chatTemplate).build(digests);
         Optional<Projector> projector = origin.projector();
         return projector.isPresent()
@@ -118,8 +118,8 @@ public final class Publisher {
      * Returns the manifest under which the same file was published with this name, this one if
      * possible; empty if it never was.
      */
-    private static Optional<ModelManifest> previousVersion(
-            ModelManifest manifest, PublishOptions options)
+    private static Optional<GgufManifest> previousVersion(
+            GgufManifest manifest, PublishOptions options)
             throws StoreException, InterruptedException {
         ModelsClient client =
                 new ModelsClient(options.coordinators(), options.transport(), options.time());
@@ -128,7 +128,7 @@ public final class Publisher {
             return Optional.of(manifest);
         }
         for (String id : ids) {
-            ModelManifest other = client.manifest(id);
+            GgufManifest other = client.manifest(id);
             if (other.tensors().equals(manifest.tensors())
                     && other.keyValues().equals(manifest.keyValues())) {
                 return Optional.of(other);
@@ -145,7 +145,7 @@ public final class Publisher {
 
     private static Publication serveAndRegister(
             ModelOrigin origin,
-            ModelManifest manifest,
+            GgufManifest manifest,
             Optional<String> warning,
             List<String> externalSources,
             PublishOptions options)
@@ -192,7 +192,7 @@ public final class Publisher {
     }
 
     static PublishReply register(
-            ModelManifest manifest, List<String> sources, PublishOptions options)
+            GgufManifest manifest, List<String> sources, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
         Manifest wire = ManifestCodec.encode(manifest);
         PublishRequest.Builder request =

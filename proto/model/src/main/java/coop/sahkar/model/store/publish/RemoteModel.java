@@ -5,9 +5,9 @@ import coop.sahkar.model.gguf.GgufModel;
 import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorSummary;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.hub.HubFile;
 import coop.sahkar.model.hub.HubModel;
-import coop.sahkar.model.hub.WebClient;
 import coop.sahkar.model.store.fetch.DigestTarget;
 import coop.sahkar.model.store.fetch.HttpSource;
 import coop.sahkar.model.store.fetch.InMemoryTarget;
@@ -52,8 +52,8 @@ public final class RemoteModel implements ModelOrigin {
         this.model = model;
     }
 
-    /** Like {@link #open(HubModel, WebClient, Time)}, on the system clock. */
-    public static RemoteModel open(HubModel hubModel, WebClient client)
+    /** Like {@link #open(HubModel, HubConnection, Time)}, on the system clock. */
+    public static RemoteModel open(HubModel hubModel, HubConnection client)
             throws IOException, StoreException, InterruptedException {
         return open(hubModel, client, Time.system());
     }
@@ -64,7 +64,7 @@ public final class RemoteModel implements ModelOrigin {
      * @param client closed together with this model
      * @throws StoreException if the header cannot be downloaded
      */
-    public static RemoteModel open(HubModel hubModel, WebClient client, Time time)
+    public static RemoteModel open(HubModel hubModel, HubConnection client, Time time)
             throws IOException, StoreException, InterruptedException {
         List<Long> partBytes = hubModel.files().stream().map(HubFile::bytes).toList();
         String name = "hf.co/" + hubModel.repository();

@@ -1,6 +1,6 @@
 package coop.sahkar.model.store.publish;
 
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.ShardLayout;
@@ -34,9 +34,9 @@ public final class ServedCopy implements AutoCloseable {
 
     private final PublishedFile file;
     private final PublisherServer server;
-    private final ModelManifest manifest;
+    private final GgufManifest manifest;
 
-    private ServedCopy(PublishedFile file, ModelManifest manifest, PublishOptions options)
+    private ServedCopy(PublishedFile file, GgufManifest manifest, PublishOptions options)
             throws IOException, InterruptedException {
         this.file = file;
         this.manifest = manifest;
@@ -56,7 +56,7 @@ public final class ServedCopy implements AutoCloseable {
      * @throws StoreException if the download fails; a retry resumes it
      */
     public static ServedCopy download(
-            ModelManifest manifest,
+            GgufManifest manifest,
             Path folder,
             List<String> sources,
             Collection<ServedCopy> others,
@@ -108,7 +108,7 @@ public final class ServedCopy implements AutoCloseable {
     }
 
     /** Serves a folder that {@link #download} has completed, and leaves verifying to receivers. */
-    public static ServedCopy open(ModelManifest manifest, Path folder, PublishOptions options)
+    public static ServedCopy open(GgufManifest manifest, Path folder, PublishOptions options)
             throws IOException, InterruptedException {
         return serve(
                 PublishedFile.open(
@@ -120,7 +120,7 @@ public final class ServedCopy implements AutoCloseable {
     }
 
     /** Returns the files that a folder has once {@link #download} has completed it. */
-    public static List<Path> files(ModelManifest manifest, Path folder) {
+    public static List<Path> files(GgufManifest manifest, Path folder) {
         return Stream.concat(
                         Stream.of(weights(manifest)),
                         manifest.projector().map(_ -> StoredKey.projector(manifest.id())).stream())
@@ -128,7 +128,7 @@ public final class ServedCopy implements AutoCloseable {
                 .toList();
     }
 
-    private static StoredKey weights(ModelManifest manifest) {
+    private static StoredKey weights(GgufManifest manifest) {
         return new StoredKey(manifest.id(), "weights.bin");
     }
 
@@ -143,7 +143,7 @@ public final class ServedCopy implements AutoCloseable {
      * model. Reads all of it.
      */
     public static Optional<ServedCopy> inPlace(
-            ModelManifest manifest, Path path, PublishOptions options, Cancellation cancellation)
+            GgufManifest manifest, Path path, PublishOptions options, Cancellation cancellation)
             throws IOException, InterruptedException {
         if (manifest.partBytes().size() > 1 || path.toFile().length() != manifest.fileBytes()) {
             return Optional.empty();
@@ -178,7 +178,7 @@ public final class ServedCopy implements AutoCloseable {
     }
 
     private static ServedCopy serve(
-            PublishedFile file, ModelManifest manifest, PublishOptions options)
+            PublishedFile file, GgufManifest manifest, PublishOptions options)
             throws IOException, InterruptedException {
         try {
             return new ServedCopy(file, manifest, options);

@@ -5,7 +5,7 @@ import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.Manifest;
@@ -113,10 +113,10 @@ public record StoredCopy(Path folder) {
      *
      * @throws CommandFailure if the copy cannot be published without the original file
      */
-    public ModelManifest manifest() {
+    public GgufManifest manifest() {
         String problem = "is incomplete";
         try {
-            ModelManifest manifest =
+            GgufManifest manifest =
                     ManifestCodec.decode(
                             Manifest.parseFrom(Files.readAllBytes(folder.resolve(MANIFEST))));
             if (manifest.id().equals(modelId())

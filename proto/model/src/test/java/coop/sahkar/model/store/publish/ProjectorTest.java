@@ -6,10 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.GgufWriter;
 import coop.sahkar.model.gguf.ManifestBuilder;
 import coop.sahkar.model.gguf.MetadataBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Projector;
@@ -18,9 +18,9 @@ import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.model.hub.FakeHub;
 import coop.sahkar.model.hub.HubClient;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.hub.HubModel;
 import coop.sahkar.model.hub.HubName;
-import coop.sahkar.model.hub.WebClient;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.SleepSkippingTime;
 import coop.sahkar.model.store.disk.StoredFile;
@@ -65,7 +65,7 @@ class ProjectorTest {
         return path;
     }
 
-    private static ModelManifest manifest(Path model) throws Exception {
+    private static GgufManifest manifest(Path model) throws Exception {
         try (GgufFile file = GgufFile.open(model)) {
             return ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
         }
@@ -134,7 +134,7 @@ class ProjectorTest {
     })
     void everyStageIsPlannedForAWholeNonCausalImage(String type, int width, boolean nonCausal)
             throws Exception {
-        ModelManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
+        GgufManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
         try (GgufFile file = GgufFile.open(projector("mmproj.gguf", type, width, 0))) {
             ModelFootprint footprint =
                     ModelSizes.of(
@@ -154,8 +154,8 @@ class ProjectorTest {
 
     @Test
     void aProjectorChangesTheIdAndTheHeadsMemoryButNoTensor() throws Exception {
-        ModelManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
-        ModelManifest vision = ManifestBuilder.addProjector(text, ANY);
+        GgufManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
+        GgufManifest vision = ManifestBuilder.addProjector(text, ANY);
 
         assertThat(ManifestCodec.encode(text).getMemory().hasProjector()).isFalse();
         assertThat(ManifestCodec.decode(ManifestCodec.encode(vision)).projector()).contains(ANY);
@@ -171,7 +171,7 @@ class ProjectorTest {
     @ValueSource(
             strings = {"https://other.example/a", "//other.example/a", "/a", "a?b", "a%", "a b"})
     void aProjectorCannotBeOnAnotherServer(String path) throws Exception {
-        ModelManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
+        GgufManifest text = manifest(model(Architecture.LLAMA, "tiny.gguf"));
         assertThatThrownBy(() ->
                         ManifestBuilder.addProjector(
                                 text, new Projector(1, ANY.sha256(), path, 0, false)))
@@ -181,8 +181,8 @@ class ProjectorTest {
     @Test
     void onlyALongEnoughHeadKeepsDeepStack() throws Exception {
         Path path = model(Architecture.QWEN3VL, "tiny.gguf");
-        ModelManifest text = manifest(path);
-        ModelManifest vision = ManifestBuilder.addProjector(text, ANY);
+        GgufManifest text = manifest(path);
+        GgufManifest vision = ManifestBuilder.addProjector(text, ANY);
 
         assertThat(ManifestCodec.encode(vision).getMemory().getProjector().getHeadBlocks())
                 .isEqualTo(4);
@@ -192,8 +192,7 @@ class ProjectorTest {
         assertThat(deepStack(path, text, new Span(0, 4))).isZero();
     }
 
-    private static long deepStack(Path model, ModelManifest manifest, Span span)
-            throws IOException {
+    private static long deepStack(Path model, GgufManifest manifest, Span span) throws IOException {
         try (GgufFile file = GgufFile.open(model)) {
             return ShardPlan.of(manifest, span, file.metadata())
                     .metadata()
@@ -205,7 +204,7 @@ class ProjectorTest {
     @Test
     void aWorkerFetchesAProjectorFromTheHubAndKeepsTheTensorsOfThePreviousVersion()
             throws Exception {
-        ModelManifest text = manifest(model(Architecture.LLAMA, "repo/Q8_0/tiny-Q8_0.gguf"));
+        GgufManifest text = manifest(model(Architecture.LLAMA, "repo/Q8_0/tiny-Q8_0.gguf"));
         projector("repo/mmproj-F32.gguf", "mlp", text.width(), 0);
         Path file = projector("repo/mmproj-F16.gguf", "idefics3", text.width(), 0);
         ShardStore store =
@@ -217,7 +216,7 @@ class ProjectorTest {
         try (FakeHub hub = new FakeHub()) {
             hub.add("user/repo", folder.resolve("repo"), "");
             try (ModelOrigin origin = open(hub)) {
-                ModelManifest vision =
+                GgufManifest vision =
                         ManifestBuilder.addProjector(text, origin.projector().orElseThrow());
                 List<String> sources = origin.addresses();
                 Span head = new Span(0, 2);
@@ -242,7 +241,7 @@ class ProjectorTest {
     }
 
     private ModelOrigin open(FakeHub hub) throws Exception {
-        WebClient web = WebClient.of(hub.environment(), TestDefaults.HANG);
+        HubConnection web = HubConnection.of(hub.environment(), TestDefaults.HANG);
         HubModel found = new HubClient(web, time).find(HubName.of("user/repo", "").orElseThrow());
         return ModelWithProjector.of(
                 RemoteModel.open(found, web, time),

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.EditedModel;
 import coop.sahkar.model.gguf.GgufFile;
-import coop.sahkar.model.gguf.ModelManifest;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -154,7 +154,7 @@ class PublisherTest {
         try (Publication publication = Publisher.publish(named, options(), ProgressListener.NONE);
                 GgufFile original = GgufFile.open(named)) {
             assertThat(publication.modelId()).startsWith("random-model@");
-            ModelManifest manifest =
+            GgufManifest manifest =
                     new ModelsClient(coordinators(), Transport.OPEN, time)
                             .manifest(publication.modelId());
             int blocks = manifest.blockCount();
@@ -189,7 +189,7 @@ class PublisherTest {
 
     @Test
     void aWorkersShardServesAnotherWorkerWhenThePublisherHasGone() throws Exception {
-        ModelManifest manifest;
+        GgufManifest manifest;
         TensorStore first = TensorStore.open(directory.resolve("first"), 1L << 30, time);
         try (Publication publication = Publisher.publish(path, options(), ProgressListener.NONE)) {
             manifest =
@@ -215,7 +215,7 @@ class PublisherTest {
         }
     }
 
-    private StoredFile obtain(TensorStore files, ModelManifest manifest, List<String> sources)
+    private StoredFile obtain(TensorStore files, GgufManifest manifest, List<String> sources)
             throws Exception {
         return new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time)
                 .obtain(manifest, new Span(0, 2), sources, FetchProgress.NONE, new Cancellation());
@@ -301,7 +301,7 @@ class PublisherTest {
         PublishOptions given = options.withChatTemplate("{{ messages[0].content }}");
         try (Publication publication = Publisher.publish(path, given, ProgressListener.NONE)) {
             assertThat(publication.chatTemplate()).isEqualTo(given.chatTemplate());
-            ModelManifest manifest =
+            GgufManifest manifest =
                     new ModelsClient(coordinators(), Transport.OPEN, time)
                             .manifest(publication.modelId());
             TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);

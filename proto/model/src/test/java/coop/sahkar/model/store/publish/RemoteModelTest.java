@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.ModelManifest;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
@@ -19,9 +19,9 @@ import coop.sahkar.model.gguf.ZeroCheck;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.model.hub.FakeHub;
 import coop.sahkar.model.hub.HubClient;
+import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.hub.HubModel;
 import coop.sahkar.model.hub.HubName;
-import coop.sahkar.model.hub.WebClient;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.SleepSkippingTime;
 import coop.sahkar.model.store.TensorService;
@@ -90,17 +90,17 @@ class RemoteModelTest {
     }
 
     private RemoteModel open(String name, Map<String, String> environment) throws Exception {
-        WebClient web = WebClient.of(environment, TestDefaults.HANG);
+        HubConnection web = HubConnection.of(environment, TestDefaults.HANG);
         HubModel found = new HubClient(web, time).find(HubName.of(name, "").orElseThrow());
         return RemoteModel.open(found, web, time);
     }
 
-    private static ModelManifest manifest(ModelOrigin origin) throws Exception {
+    private static GgufManifest manifest(ModelOrigin origin) throws Exception {
         return new ManifestBuilder(origin.model(), "tiny", "")
                 .build(TensorSummary.digests(origin.scan(1, ProgressListener.NONE)));
     }
 
-    private static ModelManifest manifest(Path path) throws Exception {
+    private static GgufManifest manifest(Path path) throws Exception {
         try (GgufFile file = GgufFile.open(path)) {
             return ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
         }
@@ -139,7 +139,7 @@ class RemoteModelTest {
 
     @Test
     void oneSignedLinkServesAllTensorsUntilItExpires() throws Exception {
-        ModelManifest manifest = manifest(whole);
+        GgufManifest manifest = manifest(whole);
         List<TensorEntry> tensors = manifest.tensors().subList(0, 50);
         try (Source source = source("user/one")) {
             hub.keepAlive = true;
@@ -207,7 +207,7 @@ class RemoteModelTest {
     }
 
     private Source source(String name) throws Exception {
-        WebClient web = WebClient.of(hub.environment(), TestDefaults.HANG);
+        HubConnection web = HubConnection.of(hub.environment(), TestDefaults.HANG);
         HubModel found = new HubClient(web, time).find(HubName.of(name, "").orElseThrow());
         String address = found.urls().getFirst().toString();
         int stallMillis = FetchPolicy.DEFAULT.stallMillis();
@@ -232,7 +232,7 @@ class RemoteModelTest {
             sources.addAll(several.addresses());
         }
         hub.usesPerLink = 3;
-        ModelManifest manifest = manifest(models.resolve("several/tiny-Q8_0-00001-of-00003.gguf"));
+        GgufManifest manifest = manifest(models.resolve("several/tiny-Q8_0-00001-of-00003.gguf"));
         assertShardsMatchLocalFile(sources, manifest);
     }
 
@@ -242,7 +242,7 @@ class RemoteModelTest {
         assertThatThrownBy(() -> open("user/gated", hub.environment()))
                 .hasMessageContaining("HTTP status 401");
         try (RemoteModel gated = open("user/gated", hub.environmentWithToken())) {
-            ModelManifest manifest = manifest(gated);
+            GgufManifest manifest = manifest(gated);
             List<Piece> pieces = new ArrayList<>();
             pieces.add(ShardStore.keyValues(manifest));
             manifest.tensors().forEach(tensor -> pieces.add(ShardStore.piece(tensor)));
@@ -263,7 +263,7 @@ class RemoteModelTest {
         assertThat(hub.leaks).isEmpty();
     }
 
-    private void assertShardsMatchLocalFile(List<String> sources, ModelManifest manifest)
+    private void assertShardsMatchLocalFile(List<String> sources, GgufManifest manifest)
             throws Exception {
         TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
         ShardStore store = new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time);

@@ -31,7 +31,7 @@ import java.util.Optional;
  * @param fileBytes size of the published file; a multi-part model counts as the concatenation of
  *     its parts
  */
-public record ModelManifest(
+public record GgufManifest(
         String name,
         String digest,
         String architecture,
@@ -55,7 +55,7 @@ public record ModelManifest(
     private static final String PUBLISHER_KEY_PREFIX = "sahkar.published.";
     private static final int SHORT_DIGEST_LENGTH = 12;
 
-    public ModelManifest {
+    public GgufManifest {
         tensors = List.copyOf(tensors);
     }
 

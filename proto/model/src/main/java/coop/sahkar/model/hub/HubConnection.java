@@ -13,7 +13,7 @@ import java.util.Optional;
  * An HTTP client that uses the environment's proxies. Callers follow redirects manually, because
  * the JDK client would send the hub token to any host that a redirect names.
  */
-public final class WebClient implements AutoCloseable {
+public final class HubConnection implements AutoCloseable {
     /** Maximum redirects followed for one request. */
     public static final int MAX_REDIRECTS = 10;
 
@@ -21,7 +21,7 @@ public final class WebClient implements AutoCloseable {
     private final EnvProxySelector proxies;
     private final HttpClient client;
 
-    private WebClient(HubEndpoint hub, EnvProxySelector proxies, HttpClient client) {
+    private HubConnection(HubEndpoint hub, EnvProxySelector proxies, HttpClient client) {
         this.hub = hub;
         this.proxies = proxies;
         this.client = client;
@@ -33,7 +33,7 @@ public final class WebClient implements AutoCloseable {
      * @param environment the variables that configure proxies, the hub endpoint and its token
      * @throws IllegalArgumentException with a user-facing message, if a variable is invalid
      */
-    public static WebClient of(Map<String, String> environment, Duration connectTimeout) {
+    public static HubConnection of(Map<String, String> environment, Duration connectTimeout) {
         EnvProxySelector proxies = new EnvProxySelector(environment);
         proxies.select(URI.create("http://sahkar.invalid"));
         proxies.select(URI.create("https://sahkar.invalid"));
@@ -44,7 +44,7 @@ public final class WebClient implements AutoCloseable {
                         .proxy(proxies)
                         .connectTimeout(connectTimeout)
                         .build();
-        return new WebClient(HubEndpoint.of(environment), proxies, client);
+        return new HubConnection(HubEndpoint.of(environment), proxies, client);
     }
 
     public HubEndpoint hub() {

@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-class WebClientTest {
+class HubConnectionTest {
 
     @ParameterizedTest
     @CsvSource({
@@ -82,7 +82,7 @@ class WebClientTest {
     @Test
     void anUnsupportedProxyIsReportedWithoutItsPassword() {
         assertThatThrownBy(() ->
-                        WebClient.of(
+                        HubConnection.of(
                                 Map.of("ALL_PROXY", "socks5://me:secret@a:1"), TestDefaults.HANG))
                 .hasMessageContaining("it should read http://HOST:PORT")
                 .hasMessageNotContaining("secret");
@@ -113,7 +113,7 @@ class WebClientTest {
                         "http://hub.invalid",
                         "HF_TOKEN",
                         "token");
-        try (WebClient web = WebClient.of(environment, TestDefaults.HANG)) {
+        try (HubConnection web = HubConnection.of(environment, TestDefaults.HANG)) {
             HttpResponse<String> response =
                     web.httpClient()
                             .send(
@@ -138,7 +138,7 @@ class WebClientTest {
                             "https://hub.invalid",
                             "HF_TOKEN",
                             "token");
-            try (WebClient web = WebClient.of(environment, TestDefaults.HANG)) {
+            try (HubConnection web = HubConnection.of(environment, TestDefaults.HANG)) {
                 var _ =
                         web.httpClient()
                                 .sendAsync(
