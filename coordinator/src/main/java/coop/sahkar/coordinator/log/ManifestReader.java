@@ -10,7 +10,6 @@ import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
-import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -81,11 +80,9 @@ public final class ManifestReader {
     }
 
     /** Returns the GGUF key-value pairs of a manifest that has been read. */
-    public static ByteBuffer metadata(ModelManifest manifest) {
+    public static byte[] metadata(ModelManifest manifest) {
         try {
-            return Manifest.parseFrom(manifest.encoded().bytes())
-                    .getMetadata()
-                    .asReadOnlyByteBuffer();
+            return Manifest.parseFrom(manifest.encoded().bytes()).getMetadata().toByteArray();
         } catch (InvalidProtocolBufferException e) {
             throw new LogFormatException("the manifest is garbled: " + e.getMessage());
         }

@@ -3,12 +3,12 @@ package coop.sahkar.model.capacity;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.model.gguf.MetadataBuilder;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
-import java.nio.ByteBuffer;
-import java.nio.ByteOrder;
-import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.Map;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class PoolCapacityTest {
@@ -63,17 +63,19 @@ class PoolCapacityTest {
     }
 
     @Test
-    void aModelCardIsReadPastArraysAndUpToDamage() {
-        ByteBuffer metadata = ByteBuffer.allocate(256).order(ByteOrder.LITTLE_ENDIAN);
-        put(put(metadata, "general.tags").putInt(9).putInt(8).putLong(1), "chat");
-        put(put(metadata, "general.license").putInt(8), "mit");
-        put(metadata, "general.sampling.temp").putInt(6).putFloat(0.6f);
-        put(metadata, "general.sampling.top_k").putInt(5).putInt(20).putLong(Long.MAX_VALUE);
-        assertThat(ModelCard.of(metadata.flip()))
+    void aModelCardHasTheLicenceAndSamplingOfIntactMetadata() {
+        byte[] metadata =
+                new MetadataBuilder()
+                        .u32s("general.layers", IntStream.of(1, 2))
+                        .text("general.license", "mit")
+                        .f32("general.sampling.temp", 0.6)
+                        .f32("general.sampling.min_p", -1)
+                        .u32("general.sampling.top_k", 20)
+                        .build()
+                        .encoded();
+        assertThat(ModelCard.of(metadata))
                 .isEqualTo(new ModelCard("mit", Map.of("temperature", 0.6, "top_k", 20.0)));
-    }
-
-    private static ByteBuffer put(ByteBuffer out, String text) {
-        return out.putLong(text.length()).put(text.getBytes(StandardCharsets.US_ASCII));
+        assertThat(ModelCard.of(Arrays.copyOf(metadata, metadata.length - 1)))
+                .isEqualTo(new ModelCard("", Map.of()));
     }
 }

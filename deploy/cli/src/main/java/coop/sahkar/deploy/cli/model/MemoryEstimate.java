@@ -15,7 +15,6 @@ import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.PoolStatus;
-import java.nio.ByteBuffer;
 
 /**
  * Says how much pool memory a model needs, from its header alone. Printed before the model is read,
@@ -57,7 +56,7 @@ public final class MemoryEstimate {
                     modelName,
                     reference,
                     model.fileBytes(),
-                    ModelCard.of(ByteBuffer.wrap(metadata.encoded())).licence(),
+                    ModelCard.of(metadata).licence(),
                     context,
                     ModelSize.of(
                             sizes.footprint(),
