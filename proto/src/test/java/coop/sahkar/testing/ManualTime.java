@@ -50,6 +50,7 @@ public final class ManualTime implements Time, AutoCloseable {
     private long baseNanos = START_NANOS;
     private long resumedAtSystemNanos;
     private long sequences;
+    private boolean skipsSleeps;
 
     /** Starts due tasks while the clock follows real time; null while it is paused. */
     private @Nullable Thread ticker;
@@ -80,6 +81,12 @@ public final class ManualTime implements Time, AutoCloseable {
         baseNanos = nanoTime();
         ticker = null;
         notifyAll();
+    }
+
+    /** Makes each sleep advance the clock instead of waiting, for code on one thread. */
+    public synchronized ManualTime skippingSleeps() {
+        skipsSleeps = true;
+        return this;
     }
 
     /**
@@ -126,6 +133,9 @@ public final class ManualTime implements Time, AutoCloseable {
     @Override
     public synchronized void sleep(long duration, TimeUnit unit) throws InterruptedException {
         long due = nanoTime() + unit.toNanos(duration);
+        if (skipsSleeps) {
+            moveTo(due);
+        }
         Thread self = Thread.currentThread();
         sleepers.add(self);
         notifyAll();

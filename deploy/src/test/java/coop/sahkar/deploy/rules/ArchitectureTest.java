@@ -179,6 +179,10 @@ class ArchitectureTest {
                             "java.util.concurrent.CompletableFuture.(delayedExecutor|orTimeout|completeOnTimeout)",
                             ".*\\.(netty|armeria)\\..*\\.schedule\\w*"));
 
+    private static final Pattern NEW_HTTP_CLIENT =
+            Pattern.compile(
+                    "java.net.http.HttpClient.new\\w+|java.net.URL.open\\w+|.*armeria.client\\..*");
+
     /** The project's own ways to get the system clock. */
     private static final Pattern SYSTEM_CLOCK_FACTORY =
             Pattern.compile("coop.sahkar.proto.(time.Time|PoolClock).system");
@@ -289,6 +293,18 @@ class ArchitectureTest {
                     .beFreeOfCycles()
                     .check(projectClasses.that(resideInAnyPackage("coop.sahkar." + module + "..")));
         }
+    }
+
+    /** The Java library cannot depend on it, and benchmarks talk only to local servers. */
+    @Test
+    void thereIsOneHttpClient() {
+        noClasses()
+                .that()
+                .resideOutsideOfPackages(
+                        "coop.sahkar.base.http", "coop.sahkar.client..", "coop.sahkar.deploy.lab..")
+                .should()
+                .accessTargetWhere(accessTo(NEW_HTTP_CLIENT))
+                .check(projectClasses);
     }
 
     @Test

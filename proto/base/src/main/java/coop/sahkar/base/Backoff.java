@@ -3,7 +3,7 @@ package coop.sahkar.base;
 import java.util.random.RandomGenerator;
 
 /**
- * Capped exponential backoff with jitter.
+ * Capped exponential backoff.
  *
  * @param firstMillis the delay after the first failure
  * @param maxMillis the maximum delay
@@ -24,9 +24,14 @@ public record Backoff(long firstMillis, long maxMillis) {
      * @param failures the number of consecutive failures, at least 1
      */
     public long millis(int failures, RandomGenerator random) {
-        int doublings = Math.min(failures - 1, MAX_DOUBLINGS);
-        long doubled = Math.min(maxMillis, firstMillis << doublings);
-        long ceiling = doubled > 0 ? doubled : maxMillis;
+        long ceiling = millis(failures);
         return ceiling / 2 + random.nextLong(ceiling / 2 + 1);
+    }
+
+    /** The delay without jitter, after this many consecutive failures. */
+    public long millis(int failures) {
+        long doubled =
+                Math.min(maxMillis, firstMillis << Math.clamp(failures - 1, 0, MAX_DOUBLINGS));
+        return doubled > 0 ? doubled : maxMillis;
     }
 }

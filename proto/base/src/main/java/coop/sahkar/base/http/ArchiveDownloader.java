@@ -1,5 +1,6 @@
 package coop.sahkar.base.http;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.base.LlamaArchive;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.time.Time;
@@ -9,12 +10,13 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.net.ConnectException;
+import java.net.ProtocolException;
 import java.net.URI;
-import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -26,13 +28,18 @@ import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 
-/** Downloads pinned archives. A file gets its name only once its digest is right. */
+/**
+ * Downloads pinned archives. A file gets its name only once its digest is right, and a partial one
+ * stays for the next attempt.
+ */
 public final class ArchiveDownloader implements AutoCloseable {
-    /** Attempts in a row that may end without a new byte. */
-    private static final int MAX_FAILURES = 3;
+    /** How long attempts may fail without a new byte; a router takes minutes to restart. */
+    private static final long MAX_OUTAGE_MILLIS = 5 * 60_000;
 
-    private static final long RETRY_MILLIS = 1_000;
-    private static final long BUSY_RETRY_MILLIS = 2_000;
+    /** The same for a server that has never responded, and may well be blocked. */
+    private static final long MAX_UNREACHABLE_MILLIS = 20_000;
+
+    private static final Backoff BACKOFF = new Backoff(1_000, 15_000);
 
     /** How long a server may answer that it is busy, or is fetching the file itself. */
     private static final long MAX_BUSY_MILLIS = 30 * 60_000;
@@ -43,16 +50,19 @@ public final class ArchiveDownloader implements AutoCloseable {
     private static final int MAX_MESSAGE_BYTES = 400;
 
     private final String mirror;
-    private final EnvProxySelector proxies;
-    private final HttpClient client;
+    private final WebClient web;
     private final Time time;
+    private boolean responded;
+
+    /** The time spent on failed attempts since the last new byte of any archive. */
+    private long outageMillis;
 
     /** Receives the state of a download. */
     public interface Listener {
         /** This many bytes are on the disk. */
         void onProgress(long bytes);
 
-        /** The server asks to wait; the reason may be empty. */
+        /** The download waits before its next attempt. */
         default void onWaiting(String reason) {}
     }
 
@@ -65,6 +75,17 @@ public final class ArchiveDownloader implements AutoCloseable {
         }
     }
 
+    /** The server is busy, or is fetching the file itself. */
+    private static final class Busy extends IOException {
+        private static final long serialVersionUID = 1;
+        final long retryMillis;
+
+        Busy(String message, long retryMillis) {
+            super(message);
+            this.retryMillis = retryMillis;
+        }
+    }
+
     /**
      * Creates a downloader.
      *
@@ -73,16 +94,13 @@ public final class ArchiveDownloader implements AutoCloseable {
     public ArchiveDownloader(
             String mirror, PublicTrust trust, Map<String, String> environment, Time time) {
         this.mirror = mirror;
-        this.proxies = EnvProxySelector.forPools(environment);
+
         this.time = time;
-        this.client =
-                HttpClient.newBuilder()
-                        .version(HttpClient.Version.HTTP_1_1)
-                        .followRedirects(HttpClient.Redirect.NORMAL)
-                        .sslContext(trust.sslContext())
-                        .proxy(proxies)
-                        .connectTimeout(CONNECT_TIMEOUT)
-                        .build();
+        this.web =
+                new WebClient(
+                        EnvProxySelector.forPools(environment),
+                        trust.sslContext(),
+                        CONNECT_TIMEOUT);
     }
 
     /**
@@ -97,13 +115,13 @@ public final class ArchiveDownloader implements AutoCloseable {
             return file;
         }
         Path part = folder.resolve(archive.sha256() + ".part");
-        String url = mirror + "/" + archive.path();
+        String url = WebClient.withoutCredentials(mirror) + "/" + archive.path();
         try {
-            complete(URI.create(url), archive, part, listener);
-        } catch (IOException | IllegalArgumentException e) {
-            String reason =
-                    e instanceof ConnectException ? "the host cannot be reached" : e.getMessage();
-            throw new IOException("%s cannot be downloaded: %s".formatted(url, reason), e);
+            complete(URI.create(mirror + "/" + archive.path()), archive, part, listener);
+        } catch (IOException e) {
+            throw new IOException("%s cannot be downloaded: %s".formatted(url, reason(e)), e);
+        } catch (IllegalArgumentException _) { // Its message would quote the credentials.
+            throw new IOException(url + " is not a web address");
         }
         if (!sha256(part).equals(archive.sha256())) {
             Files.delete(part);
@@ -112,66 +130,87 @@ public final class ArchiveDownloader implements AutoCloseable {
         return Files.move(part, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
+    private static String reason(IOException failure) {
+        return failure instanceof ConnectException || failure.getMessage() == null
+                ? "the host cannot be reached"
+                : failure.getMessage();
+    }
+
     private void complete(URI url, LlamaArchive archive, Path part, Listener listener)
             throws IOException, InterruptedException {
         long busyUntil = time.monotonicMillis() + MAX_BUSY_MILLIS;
         long furthest = size(part);
         for (int failures = 0; size(part) < archive.bytes(); ) {
+            long startedAt = time.monotonicMillis();
             try {
-                if (!attempt(url, archive, part, listener)) {
-                    if (time.monotonicMillis() > busyUntil) {
-                        throw new Refused("the server stays busy");
-                    }
-                    time.sleep(BUSY_RETRY_MILLIS, TimeUnit.MILLISECONDS);
+                attempt(url, archive, part, listener);
+                outageMillis = 0;
+            } catch (Refused | FileSystemException | ProtocolException e) {
+                throw e;
+            } catch (Busy busy) {
+                if (time.monotonicMillis() > busyUntil) {
+                    throw new IOException("the server stays busy", busy);
                 }
+                listener.onWaiting(reason(busy));
+                time.sleep(
+                        Math.max(busy.retryMillis, BACKOFF.firstMillis()), TimeUnit.MILLISECONDS);
             } catch (IOException e) {
-                failures = size(part) > furthest ? 0 : failures + 1;
+                boolean advanced = size(part) > furthest;
                 furthest = Math.max(furthest, size(part));
-                if (e instanceof Refused || failures >= MAX_FAILURES) {
+                failures = advanced ? 1 : failures + 1;
+                outageMillis = advanced ? 0 : outageMillis + time.monotonicMillis() - startedAt;
+                if (outageMillis >= (responded ? MAX_OUTAGE_MILLIS : MAX_UNREACHABLE_MILLIS)) {
                     throw e;
                 }
-                time.sleep(failures * RETRY_MILLIS, TimeUnit.MILLISECONDS);
+                listener.onWaiting(
+                        "The download was interrupted (%s); retrying ...".formatted(reason(e)));
+                outageMillis += BACKOFF.millis(failures);
+                time.sleep(BACKOFF.millis(failures), TimeUnit.MILLISECONDS);
             }
         }
     }
 
-    /** Returns false if the server asks to wait. */
-    private boolean attempt(URI url, LlamaArchive archive, Path part, Listener listener)
+    private void attempt(URI url, LlamaArchive archive, Path part, Listener listener)
             throws IOException, InterruptedException {
         long offset = size(part);
-        HttpRequest.Builder request =
-                proxies.newRequest(url).timeout(Duration.ofMillis(time.stretch(STALL_MILLIS)));
-        if (offset > 0) {
-            request.header("Range", "bytes=" + offset + "-");
-        }
         HttpResponse<InputStream> response =
-                client.send(request.build(), BodyHandlers.ofInputStream());
+                web.get(url, next -> newRequest(next, offset), BodyHandlers.ofInputStream());
+        responded = true;
         int status = response.statusCode();
-        if (status == 407) {
+        if (status == 407) { // It has no body.
             throw new Refused("the proxy that https_proxy names demands other credentials");
         }
         try (InputStream body = response.body()) {
             if (status == 200 || status == 206) {
                 copy(body, part, status == 200 ? 0 : offset, archive.bytes(), listener);
-                return true;
+                return;
             }
             boolean plain =
                     response.headers()
                             .firstValue("Content-Type")
                             .orElse("")
                             .startsWith("text/plain");
-            String message = plain ? readMessage(body) : "";
-            if ((status == 429 || status == 503)
-                    && response.headers().firstValue("Retry-After").isPresent()) {
-                listener.onWaiting(message);
-                return false;
+            String text = plain ? readMessage(body) : "";
+            String message = text.isEmpty() ? "the server answered with HTTP " + status : text;
+            long retryMillis = RetryAfter.parse(response.headers(), time.now()).toMillis();
+            if ((status == 429 || status == 503) && retryMillis > 0) {
+                throw new Busy(message, retryMillis);
             }
             if (status == 416) {
                 Files.deleteIfExists(part); // The server's file is another one.
             }
-            throw new Refused(
-                    message.isEmpty() ? "the server answered with HTTP " + status : message);
+            // A pool explains its own failed download in this way, after retrying it.
+            boolean explained = !text.isEmpty() && retryMillis > 0;
+            throw WebClient.isTransient(status) && !explained
+                    ? new IOException(message)
+                    : new Refused(message);
         }
+    }
+
+    private HttpRequest.Builder newRequest(URI url, long offset) {
+        HttpRequest.Builder request =
+                web.newRequest(url).timeout(Duration.ofMillis(time.stretch(STALL_MILLIS)));
+        return offset == 0 ? request : request.header("Range", "bytes=" + offset + "-");
     }
 
     private String readMessage(InputStream body) throws IOException {
@@ -238,6 +277,6 @@ public final class ArchiveDownloader implements AutoCloseable {
 
     @Override
     public void close() {
-        client.shutdownNow();
+        web.close();
     }
 }

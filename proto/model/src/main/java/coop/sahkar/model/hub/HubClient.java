@@ -1,6 +1,8 @@
 package coop.sahkar.model.hub;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.base.http.RetryAfter;
+import coop.sahkar.base.http.WebClient;
 import coop.sahkar.model.gguf.Sidecars;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
@@ -23,7 +25,7 @@ import tools.jackson.databind.json.JsonMapper;
 /** A client for the part of the Hugging Face Hub API that locates a model's files. */
 public final class HubClient {
     private static final int MAX_ATTEMPTS = 5;
-    private static final int BASE_BACKOFF_MILLIS = 500;
+    private static final Backoff BACKOFF = new Backoff(1_000, 8_000);
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
 
     /** Timeout for suggesting alternative names; on expiry the error is reported without them. */
@@ -34,16 +36,16 @@ public final class HubClient {
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
     private final Time time;
-    private final HubConnection web;
+    private final HubConnection connection;
 
     /** A hub client on the system clock. */
-    public HubClient(HubConnection web) {
-        this(web, Time.system());
+    public HubClient(HubConnection connection) {
+        this(connection, Time.system());
     }
 
-    public HubClient(HubConnection web, Time time) {
+    public HubClient(HubConnection connection, Time time) {
         this.time = time;
-        this.web = web;
+        this.connection = connection;
     }
 
     /**
@@ -66,7 +68,7 @@ public final class HubClient {
         if (withoutSize.isPresent()) {
             throw new HubException(
                     "%s does not report the size of %s; use another mirror"
-                            .formatted(web.hub().address(), withoutSize.get().path()));
+                            .formatted(connection.hub().address(), withoutSize.get().path()));
         }
         Map<String, HubFile> byPath = new TreeMap<>();
         files(info).stream()
@@ -182,22 +184,21 @@ public final class HubClient {
         } catch (JacksonException e) {
             throw new HubException(
                     "%s did not respond like a model hub; check HF_ENDPOINT"
-                            .formatted(web.hub().address()),
+                            .formatted(connection.hub().address()),
                     e);
         }
     }
 
     private URI hubUri(String path) {
-        return URI.create(web.hub().address() + path);
+        return URI.create(connection.hub().address() + path);
     }
 
     private HttpResponse<String> get(URI uri) throws IOException, InterruptedException {
         for (int i = 1; ; i++) {
-            long backoffMillis = (long) BASE_BACKOFF_MILLIS << i;
+            long backoffMillis = BACKOFF.millis(i);
             try {
                 HttpResponse<String> response = getFollowingRedirects(uri, REQUEST_TIMEOUT);
-                boolean retryable = response.statusCode() == 429 || response.statusCode() >= 500;
-                if (!retryable || i == MAX_ATTEMPTS) {
+                if (!WebClient.isTransient(response.statusCode()) || i == MAX_ATTEMPTS) {
                     return response;
                 }
                 backoffMillis =
@@ -209,7 +210,7 @@ public final class HubClient {
                     throw new HubException(
                             "%s cannot be reached: %s; try again later, or set HF_ENDPOINT to a mirror"
                                     .formatted(
-                                            web.hub().address(),
+                                            connection.hub().address(),
                                             e.getMessage() == null ? e.toString() : e.getMessage()),
                             e);
                 }
@@ -220,25 +221,15 @@ public final class HubClient {
 
     private HttpResponse<String> getFollowingRedirects(URI uri, Duration timeout)
             throws IOException, InterruptedException {
-        URI current = uri;
-        for (int i = 0; i <= HubConnection.MAX_REDIRECTS; i++) {
-            HttpResponse<String> response =
-                    web.httpClient()
-                            .send(
-                                    web.newRequest(current)
-                                            .timeout(timeout.multipliedBy(time.timeoutFactor()))
-                                            .build(),
-                                    HttpResponse.BodyHandlers.ofString());
-            Optional<URI> next =
-                    HubConnection.redirectTarget(
-                            current, response.statusCode(), response.headers());
-            if (next.isEmpty()) {
-                return response;
-            }
-            current = next.get();
-        }
-        throw new HubException(
-                uri + " redirects too many times; set HF_ENDPOINT to another mirror");
+        return connection
+                .web()
+                .get(
+                        uri,
+                        url ->
+                                connection
+                                        .newRequest(url)
+                                        .timeout(timeout.multipliedBy(time.timeoutFactor())),
+                        HttpResponse.BodyHandlers.ofString());
     }
 
     private String errorMessage(HubName name, HttpResponse<String> response)
@@ -257,16 +248,19 @@ public final class HubClient {
             return "hf.co/%s does not exist or is not accessible %s; %s, or set HF_TOKEN to a token with access"
                     .formatted(
                             name.repository(),
-                            web.hub().token().isEmpty() ? "without an account" : "with HF_TOKEN",
+                            connection.hub().token().isEmpty()
+                                    ? "without an account"
+                                    : "with HF_TOKEN",
                             suggestions.isEmpty() ? "check the name" : "try " + suggestions);
         }
-        return "%s returned HTTP status %d; try again later".formatted(web.hub().address(), status);
+        return "%s returned HTTP status %d; try again later"
+                .formatted(connection.hub().address(), status);
     }
 
     /** The error message for a gated model. */
     public String gatedMessage(String repository) {
         return "hf.co/%s is gated: accept its terms at %s/%s, and set HF_TOKEN to your account's token"
-                .formatted(repository, web.hub().address(), repository);
+                .formatted(repository, connection.hub().address(), repository);
     }
 
     private static String encodePath(String path) {

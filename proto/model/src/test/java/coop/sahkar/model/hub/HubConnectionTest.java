@@ -115,7 +115,8 @@ class HubConnectionTest {
                         "token");
         try (HubConnection web = HubConnection.of(environment, TestDefaults.HANG)) {
             HttpResponse<String> response =
-                    web.httpClient()
+                    web.web()
+                            .httpClient()
                             .send(
                                     web.newRequest(URI.create("http://hub.invalid/a")).build(),
                                     HttpResponse.BodyHandlers.ofString());
@@ -140,7 +141,8 @@ class HubConnectionTest {
                             "token");
             try (HubConnection web = HubConnection.of(environment, TestDefaults.HANG)) {
                 var _ =
-                        web.httpClient()
+                        web.web()
+                                .httpClient()
                                 .sendAsync(
                                         web.newRequest(URI.create("https://hub.invalid/a")).build(),
                                         HttpResponse.BodyHandlers.discarding());

@@ -14,7 +14,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -23,6 +22,9 @@ import java.util.stream.Stream;
 public final class LlamaInstaller {
     /** An archive takes up to this many times its size, together with what it unpacks to. */
     private static final int DISK_FACTOR = 3;
+
+    /** The subfolder of archives, which stay until nothing is left to resume. */
+    private static final String DOWNLOADS = "downloads";
 
     private final List<LlamaArchive> archives;
     private final DownloadedRelease release;
@@ -35,6 +37,14 @@ public final class LlamaInstaller {
         Path fetch(LlamaArchive archive, Path folder, String label)
                 throws IOException, InterruptedException;
     }
+
+    /**
+     * What an installation has achieved.
+     *
+     * @param backend the backend that it installed or found to work; empty if none
+     * @param downloadFailed whether an archive is missing, so that another run may do better
+     */
+    public record Result(Optional<String> backend, boolean downloadFailed) {}
 
     /** Tries an unpacked release. */
     public interface Check {
@@ -60,9 +70,11 @@ public final class LlamaInstaller {
         this.note = note;
     }
 
-    /** Returns the backend that is installed afterwards; empty if none of these is. */
-    public Optional<String> install(List<String> backends)
-            throws IOException, InterruptedException {
+    /**
+     * Tries the backends in order. A failed download never replaces that backend with a worse one.
+     */
+    public Result install(List<String> backends) throws IOException, InterruptedException {
+        boolean downloadFailed = false;
         for (String backend : backends) {
             List<LlamaArchive> needed = archivesOf(backend);
             if (needed.isEmpty()) {
@@ -88,12 +100,26 @@ public final class LlamaInstaller {
                 note.accept(
                         "llama.cpp %s for %s is installed%s."
                                 .formatted(version, title(backend), present ? " already" : ""));
-                return Optional.of(backend);
+                if (!downloadFailed) {
+                    discard(release.root().resolve(DOWNLOADS));
+                }
+                return new Result(Optional.of(backend), downloadFailed);
             } catch (IOException | StageException e) {
                 note.accept("No llama.cpp for %s: %s.".formatted(title(backend), e.getMessage()));
+                downloadFailed |= e instanceof IOException;
+                if (e instanceof IOException && isCurrent(backend)) {
+                    break;
+                }
             }
         }
-        return Optional.empty();
+        return new Result(Optional.empty(), downloadFailed);
+    }
+
+    /** True if any release for this backend is in use. */
+    private boolean isCurrent(String backend) {
+        return release.current()
+                .filter(folder -> String.valueOf(folder.getFileName()).startsWith(backend + "-"))
+                .isPresent();
     }
 
     /** CUDA comes on top of Vulkan, to which a worker falls back whenever CUDA does not load. */
@@ -139,8 +165,7 @@ public final class LlamaInstaller {
                     archive.fileName().startsWith("cudart")
                             ? "CUDA runtime"
                             : title(archive.backend()).replace("the ", "") + " archive";
-            files.put(
-                    archive, downloads.fetch(archive, release.root().resolve("downloads"), label));
+            files.put(archive, downloads.fetch(archive, release.root().resolve(DOWNLOADS), label));
         }
         FileTrees.delete(folder);
         try {
@@ -161,11 +186,21 @@ public final class LlamaInstaller {
         try {
             version = check.load(folder);
         } catch (StageException e) {
-            discard(folder);
+            if (present) {
+                note.accept(
+                        "%s stays installed; if it is damaged, delete it and try again."
+                                .formatted(folder));
+            } else {
+                discard(folder);
+            }
             throw e;
         }
         if (!present) {
-            Set<Path> kept = Set.copyOf(List.of(folder, release.current().orElse(folder)));
+            List<Path> kept =
+                    List.of(
+                            folder,
+                            release.current().orElse(folder),
+                            release.root().resolve(DOWNLOADS));
             release.setCurrent(folder);
             try (Stream<Path> files = Files.list(release.root())) {
                 files.filter(file -> Files.isDirectory(file) && !kept.contains(file))

@@ -19,6 +19,7 @@ import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -50,16 +51,18 @@ class LlamaInstallerTest {
         ALWAYS_CUT,
         CORRUPT,
         MISSING,
-        BUSY_ONCE
+        BUSY_ONCE,
+        /** Cut once, and then a 502 for {@link #OUTAGE}. */
+        OUTAGE
     }
 
+    private static final Duration OUTAGE = Duration.ofMinutes(3);
     private static final List<String> NVIDIA = List.of("cuda13", "vulkan", "cpu");
 
     @TempDir private Path folder = Path.of("");
     private final HttpServer server =
             HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
-    private final ManualTime time =
-            new ManualTime(Instant.EPOCH, TestDefaults.TIMEOUT_FACTOR).resume();
+    private final ManualTime time = new ManualTime(Instant.EPOCH, TestDefaults.TIMEOUT_FACTOR);
     private final List<LlamaArchive> archives = new ArrayList<>();
     private final Map<String, byte[]> files = new ConcurrentHashMap<>();
     private final Map<String, Fault> faults = new ConcurrentHashMap<>();
@@ -130,25 +133,37 @@ class LlamaInstallerTest {
         faults.remove(name, Fault.CUT_ONCE);
         faults.remove(name, Fault.BUSY_ONCE);
         try (exchange) {
+            if (fault == Fault.OUTAGE && first > 0 && time.unixMillis() < OUTAGE.toMillis()) {
+                exchange.sendResponseHeaders(502, -1);
+                return;
+            }
             if (fault == Fault.MISSING || fault == Fault.BUSY_ONCE) {
                 exchange.getResponseHeaders().set("Retry-After", "1");
                 exchange.sendResponseHeaders(fault == Fault.MISSING ? 404 : 503, -1);
                 return;
             }
             bytes[50] += (byte) (fault == Fault.CORRUPT ? 1 : 0);
-            int end = fault == Fault.CUT_ONCE || fault == Fault.ALWAYS_CUT ? 60 : bytes.length;
+            boolean cut =
+                    fault == Fault.CUT_ONCE
+                            || fault == Fault.ALWAYS_CUT
+                            || (fault == Fault.OUTAGE && first == 0);
+            int end = cut ? 60 : bytes.length;
             exchange.sendResponseHeaders(first == 0 ? 200 : 206, 0);
             exchange.getResponseBody().write(bytes, first, end - first);
         }
     }
 
     private Optional<String> install(List<String> backends) throws Exception {
+        return run(backends).backend();
+    }
+
+    private LlamaInstaller.Result run(List<String> backends) throws Exception {
         try (ArchiveDownloader downloader =
                 new ArchiveDownloader(
                         "http://127.0.0.1:" + server.getAddress().getPort(),
                         PublicTrust.system(),
                         Map.of(),
-                        time)) {
+                        time.skippingSleeps())) {
             return new LlamaInstaller(
                             archives,
                             release(),
@@ -237,8 +252,48 @@ class LlamaInstallerTest {
         assertThat(notes.getLast()).contains("No llama.cpp for CUDA 13", "cudart.tar.gz", reason);
 
         faults.put("cudart", Fault.MISSING);
-        assertThat(install(NVIDIA)).contains("vulkan");
+        assertThat(run(NVIDIA)).isEqualTo(new LlamaInstaller.Result(Optional.of("vulkan"), true));
         assertThat(filesIn(folder)).noneMatch(file -> file.contains("cuda"));
+    }
+
+    @Test
+    void anOutageOfMinutesDoesNotCostCuda() throws Exception {
+        faults.put("cuda", Fault.OUTAGE);
+        assertThat(run(NVIDIA)).isEqualTo(new LlamaInstaller.Result(Optional.of("cuda13"), false));
+        assertThat(requests).containsOnlyOnce("cuda");
+    }
+
+    @Test
+    void afterAFallbackTheNextRunResumesCuda() throws Exception {
+        faults.put("cuda", Fault.ALWAYS_CUT);
+        assertThat(run(NVIDIA)).isEqualTo(new LlamaInstaller.Result(Optional.of("vulkan"), true));
+        faults.clear();
+        requests.clear();
+        assertThat(install(NVIDIA)).contains("cuda13");
+        assertThat(requests).containsExactly("cudabytes=60-", "cudart");
+    }
+
+    @Test
+    void aFailedDownloadOfANewerCudaKeepsTheOlderOne() throws Exception {
+        assertThat(install(NVIDIA)).contains("cuda13");
+        Optional<Path> earlier = release().current();
+        add("cuda13", "newer", "libggml-cuda.so");
+        faults.put("newer", Fault.MISSING);
+        assertThat(install(NVIDIA)).isEmpty();
+        assertThat(release().current()).isEqualTo(earlier);
+    }
+
+    @Test
+    void anInstalledReleaseSurvivesAFailedTrial() throws Exception {
+        assertThat(install(NVIDIA)).contains("cuda13");
+        Path installed = release().current().orElseThrow();
+        check =
+                _ -> {
+                    throw new StageException("out of memory");
+                };
+        assertThat(install(NVIDIA)).isEmpty();
+        assertThat(release().current()).contains(installed);
+        assertThat(installed.resolve("cards/libggml-cuda.so")).exists();
     }
 
     @Test

@@ -64,7 +64,7 @@ public final class AlertLoop implements AutoCloseable {
                                 .orElse("");
             }
             if (!pending.isEmpty() && ticksPending++ % TICKS_PER_ATTEMPT == 0) {
-                webhook.send(pending);
+                webhook.send(pending, System.getenv());
                 pending = "";
             }
         } catch (IOException e) {

@@ -1,14 +1,16 @@
 package coop.sahkar.coordinator.gateway.alerts;
 
+import coop.sahkar.base.http.WebClient;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
 import java.net.URI;
-import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
@@ -36,12 +38,14 @@ public record Webhook(URI url) {
     /**
      * Sends one message.
      *
+     * @param environment the variables that configure proxies
      * @throws IOException if the service does not accept it
      */
-    public void send(String message) throws IOException, InterruptedException {
+    public void send(String message, Map<String, String> environment)
+            throws IOException, InterruptedException {
         String text =
                 message.length() > MAX_CHARS ? message.substring(0, MAX_CHARS) + "..." : message;
-        HttpRequest.Builder request = HttpRequest.newBuilder(url).timeout(TIMEOUT);
+
         ObjectNode json = Json.object();
         if (url.getPath().matches("^/api(/v\\d+)?/webhooks/.*")) {
             json.put("content", "```\n" + text.replace('`', '\'') + "\n```")
@@ -52,17 +56,21 @@ public record Webhook(URI url) {
                     .put("mrkdwn", false)
                     .put("unfurl_links", false);
         }
-        request.header(
-                        "Content-Type",
-                        json.isEmpty() ? "text/plain; charset=utf-8" : "application/json")
-                .POST(
-                        HttpRequest.BodyPublishers.ofByteArray(
-                                json.isEmpty()
-                                        ? text.getBytes(StandardCharsets.UTF_8)
-                                        : Json.bytes(json)));
-        try (HttpClient client = HttpClient.newBuilder().connectTimeout(TIMEOUT).build()) {
+        byte[] body = json.isEmpty() ? text.getBytes(StandardCharsets.UTF_8) : Json.bytes(json);
+        try (WebClient web = new WebClient(EnvProxySelector.forPools(environment), null, TIMEOUT)) {
+            HttpRequest request =
+                    web.newRequest(url)
+                            .timeout(TIMEOUT)
+                            .header(
+                                    "Content-Type",
+                                    json.isEmpty()
+                                            ? "text/plain; charset=utf-8"
+                                            : "application/json")
+                            .POST(HttpRequest.BodyPublishers.ofByteArray(body))
+                            .build();
             int status =
-                    client.send(request.build(), HttpResponse.BodyHandlers.discarding())
+                    web.httpClient()
+                            .send(request, HttpResponse.BodyHandlers.discarding())
                             .statusCode();
             if (status / 100 != 2) {
                 throw new IOException("HTTP " + status);

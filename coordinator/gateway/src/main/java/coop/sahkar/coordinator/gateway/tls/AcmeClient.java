@@ -1,12 +1,18 @@
 package coop.sahkar.coordinator.gateway.tls;
 
 import com.google.common.net.InetAddresses;
+import coop.sahkar.base.Backoff;
+import coop.sahkar.base.http.WebClient;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
+import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
 import java.io.StringWriter;
+import java.net.URI;
+import java.net.URL;
 import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
@@ -29,6 +35,7 @@ import org.shredzone.acme4j.RenewalInfo;
 import org.shredzone.acme4j.Session;
 import org.shredzone.acme4j.Status;
 import org.shredzone.acme4j.challenge.TlsAlpn01Challenge;
+import org.shredzone.acme4j.connector.HttpConnector;
 import org.shredzone.acme4j.connector.NetworkSettings;
 import org.shredzone.acme4j.connector.Resource;
 import org.shredzone.acme4j.exception.AcmeException;
@@ -42,8 +49,7 @@ final class AcmeClient {
     static final Duration STEP_TIMEOUT = Duration.ofMinutes(2);
 
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(30);
-    private static final long FIRST_POLL_MILLIS = 250;
-    private static final long MAX_POLL_MILLIS = 10_000;
+    private static final Backoff POLLS = new Backoff(250, 10_000);
 
     /** Let's Encrypt certifies IP addresses only under this profile. */
     private static final String IP_PROFILE = "shortlived";
@@ -118,6 +124,31 @@ final class AcmeClient {
         });
     }
 
+    /** Makes the library send its requests through our client, with the proxy's credentials. */
+    static final class Provider extends GenericAcmeProvider {
+        private final WebClient web;
+
+        Provider(WebClient web) {
+            this.web = web;
+        }
+
+        @Override
+        public HttpClient createHttpClient(NetworkSettings settings) {
+            return web.httpClient();
+        }
+
+        @Override
+        protected HttpConnector createHttpConnector(NetworkSettings settings, HttpClient client) {
+            return new HttpConnector(settings, client) {
+                @Override
+                public HttpRequest.Builder createRequestBuilder(URL url) {
+                    return web.newRequest(URI.create(url.toString()))
+                            .timeout(settings.getTimeout());
+                }
+            };
+        }
+    }
+
     private interface Exchange<T> {
         T run(Session session) throws AcmeException, IOException, InterruptedException;
     }
@@ -127,26 +158,12 @@ final class AcmeClient {
         Path roots = config.roots();
         PublicTrust trust = roots == null ? PublicTrust.system() : PublicTrust.including(roots);
         Duration timeout = REQUEST_TIMEOUT.multipliedBy(time.timeoutFactor());
-        HttpClient http =
-                HttpClient.newBuilder()
-                        .sslContext(trust.sslContext())
-                        .connectTimeout(timeout)
-                        .followRedirects(HttpClient.Redirect.NORMAL)
-                        .build();
-        try {
-            Session session =
-                    new Session(
-                            config.directory(),
-                            new GenericAcmeProvider() {
-                                @Override
-                                public HttpClient createHttpClient(NetworkSettings settings) {
-                                    return http;
-                                }
-                            });
+        try (WebClient web =
+                new WebClient(
+                        EnvProxySelector.forPools(System.getenv()), trust.sslContext(), timeout)) {
+            Session session = new Session(config.directory(), new Provider(web));
             session.networkSettings().setTimeout(timeout);
             return exchange.run(session);
-        } finally {
-            http.shutdownNow();
         }
     }
 
@@ -197,7 +214,7 @@ final class AcmeClient {
      */
     private Status poll(PollableResource resource) throws AcmeException, InterruptedException {
         long deadline = time.monotonicMillis() + time.stretch(STEP_TIMEOUT.toMillis());
-        for (long delay = FIRST_POLL_MILLIS; ; delay = Math.min(2 * delay, MAX_POLL_MILLIS)) {
+        for (int polls = 1; ; polls++) {
             Optional<Instant> retryAfter = resource.fetch();
             Status status = resource.getStatus();
             if (status != Status.PENDING && status != Status.PROCESSING) {
@@ -207,7 +224,9 @@ final class AcmeClient {
                 throw new AcmeException("the CA did not process the order in time");
             }
             long requested = retryAfter.map(at -> at.toEpochMilli() - time.unixMillis()).orElse(0L);
-            time.sleep(Math.clamp(requested, delay, MAX_POLL_MILLIS), TimeUnit.MILLISECONDS);
+            time.sleep(
+                    Math.clamp(requested, POLLS.millis(polls), POLLS.maxMillis()),
+                    TimeUnit.MILLISECONDS);
         }
     }
 

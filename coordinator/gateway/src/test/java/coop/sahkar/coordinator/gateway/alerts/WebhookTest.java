@@ -8,6 +8,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
@@ -32,7 +33,7 @@ class WebhookTest {
         server.start();
         try {
             new Webhook(URI.create("http://127.0.0.1:" + server.getAddress().getPort() + path))
-                    .send(TEXT);
+                    .send(TEXT, Map.of());
             return body.join();
         } finally {
             server.stop(0);
@@ -48,6 +49,31 @@ class WebhookTest {
                         "\"```\\n@everyone <!channel> '''[x](y)");
         assertThat(post("/services/T/B/secret", 200))
                 .contains("&lt;!channel&gt;", "&amp;", "\"mrkdwn\":false");
+    }
+
+    @Test
+    void itUsesTheEnvironmentsProxyAndTheUrlsCredentials() throws Exception {
+        HttpServer proxy =
+                HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+        CompletableFuture<String> request = new CompletableFuture<>();
+        proxy.createContext(
+                "/",
+                exchange -> {
+                    request.complete(
+                            exchange.getRequestURI()
+                                    + " "
+                                    + exchange.getRequestHeaders().getFirst("Authorization"));
+                    exchange.sendResponseHeaders(200, -1);
+                    exchange.close();
+                });
+        proxy.start();
+        try {
+            new Webhook(URI.create("http://me:pass@ntfy.invalid/topic"))
+                    .send(TEXT, Map.of("http_proxy", "127.0.0.1:" + proxy.getAddress().getPort()));
+            assertThat(request.join()).isEqualTo("http://ntfy.invalid/topic Basic bWU6cGFzcw==");
+        } finally {
+            proxy.stop(0);
+        }
     }
 
     @Test

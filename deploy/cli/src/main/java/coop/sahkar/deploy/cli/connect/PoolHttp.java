@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.http.WebClient;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
@@ -14,7 +15,6 @@ import java.io.InputStream;
 import java.net.ConnectException;
 import java.net.HttpURLConnection;
 import java.net.URI;
-import java.net.http.HttpClient;
 import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
@@ -52,10 +52,9 @@ public final class PoolHttp {
     private static final JsonMapper MAPPER = new JsonMapper();
     private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
 
-    private final String scheme;
     private final List<String> addresses;
     private final UnaryOperator<String> keys;
-    private final HttpClient.Builder client;
+    private final @Nullable SSLContext tls;
     private final BiFunction<String, IOException, String> diagnosis;
 
     /** The pool's error response; the cause of the {@link CommandFailure} that reports it. */
@@ -75,15 +74,14 @@ public final class PoolHttp {
     }
 
     private PoolHttp(
-            String scheme,
             List<String> addresses,
             UnaryOperator<String> keys,
-            HttpClient.Builder client,
+            @Nullable SSLContext tls,
             BiFunction<String, IOException, String> diagnosis) {
-        this.scheme = scheme;
+
         this.addresses = addresses;
         this.keys = keys;
-        this.client = client;
+        this.tls = tls;
         this.diagnosis = diagnosis;
     }
 
@@ -95,23 +93,17 @@ public final class PoolHttp {
      */
     public static PoolHttp pinned(String pin, List<String> addresses, UnaryOperator<String> keys) {
         if (pin.isEmpty()) {
-            return new PoolHttp("http://", addresses, keys, newClient(), PoolHttp::describe);
+            return new PoolHttp(addresses, keys, null, PoolHttp::describe);
         }
         SSLContext context =
                 contextTrusting(InvitationLink.trustManager(pin, System::currentTimeMillis));
-        return new PoolHttp(
-                "https://",
-                addresses,
-                keys,
-                newClient().sslContext(NodeAlpnContext.wrap(context)),
-                PoolHttp::describe);
+        return new PoolHttp(addresses, keys, NodeAlpnContext.wrap(context), PoolHttp::describe);
     }
 
     /** Trusts the public certificate authorities and verifies the host name, as a browser does. */
     public static PoolHttp publiclyTrusted(List<String> addresses, UnaryOperator<String> keys) {
         SSLContext context = PoolOptions.publicTrust().sslContext();
-        return new PoolHttp(
-                "https://", addresses, keys, newClient().sslContext(context), PoolHttp::describe);
+        return new PoolHttp(addresses, keys, context, PoolHttp::describe);
     }
 
     static String pinOf(Path caFile) {
@@ -130,19 +122,12 @@ public final class PoolHttp {
 
     /** Returns a copy that explains a failed connection to an address in another way. */
     public PoolHttp withDiagnosis(BiFunction<String, IOException, String> other) {
-        return new PoolHttp(scheme, addresses, keys, client, other);
+        return new PoolHttp(addresses, keys, tls, other);
     }
 
     /** Returns a copy that sends this API key. */
     public PoolHttp withKey(String key) {
-        return new PoolHttp(scheme, addresses, _ -> key, client, diagnosis);
-    }
-
-    private static HttpClient.Builder newClient() {
-        return HttpClient.newBuilder()
-                .version(HttpClient.Version.HTTP_1_1)
-                .proxy(PROXIES)
-                .connectTimeout(CONNECT_TIMEOUT);
+        return new PoolHttp(addresses, _ -> key, tls, diagnosis);
     }
 
     private static SSLContext contextTrusting(TrustManager trust) {
@@ -191,14 +176,15 @@ public final class PoolHttp {
     private JsonNode send(String method, String path, @Nullable Map<String, ?> body) {
         StringBuilder problems = new StringBuilder();
         IOException last = null;
-        try (HttpClient http = client.build()) {
+        try (WebClient web = new WebClient(PROXIES, tls, CONNECT_TIMEOUT)) {
             for (String address : addresses) {
                 try {
                     return read(
                             address,
-                            http.send(
-                                    request(address, method, path, body),
-                                    BodyHandlers.ofInputStream()));
+                            web.httpClient()
+                                    .send(
+                                            request(web, address, method, path, body),
+                                            BodyHandlers.ofInputStream()));
                 } catch (IOException e) {
                     last = e;
                     problems.append(diagnosis.apply(address, e)).append(' ');
@@ -221,10 +207,18 @@ public final class PoolHttp {
     }
 
     private HttpRequest request(
-            String address, String method, String path, @Nullable Map<String, ?> body) {
+            WebClient web,
+            String address,
+            String method,
+            String path,
+            @Nullable Map<String, ?> body) {
         try {
             HttpRequest.Builder request =
-                    PROXIES.newRequest(URI.create(scheme + address + path))
+                    web.newRequest(
+                                    URI.create(
+                                            (tls == null ? "http://" : "https://")
+                                                    + address
+                                                    + path))
                             .timeout(REQUEST_TIMEOUT)
                             .header("content-type", "application/json")
                             .method(

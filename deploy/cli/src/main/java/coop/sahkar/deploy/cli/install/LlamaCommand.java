@@ -21,6 +21,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -97,7 +98,7 @@ public final class LlamaCommand extends Subcommand {
             if (!Files.isWritable(Files.createDirectories(release.root()))) {
                 throw new AccessDeniedException(release.root().toString());
             }
-            String _ =
+            LlamaInstaller.Result result =
                     new LlamaInstaller(
                                     archives,
                                     release,
@@ -105,11 +106,13 @@ public final class LlamaCommand extends Subcommand {
                                             download(downloader, archive, folder, label),
                                     folder -> LlamaLibrary.inDirectory(folder).release(),
                                     this::note)
-                            .install(backends)
-                            .orElseThrow(() ->
-                                    failure(
-                                            "The download has failed; 'sahkar llama' tries again.",
-                                            home));
+                            .install(backends);
+            if (result.downloadFailed()) {
+                throw failure("The download has failed; 'sahkar llama' resumes it.", home);
+            }
+            if (result.backend().isEmpty()) {
+                throw failure("No archive of llama.cpp loads on this machine.", home);
+            }
         } catch (AccessDeniedException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -155,8 +158,9 @@ public final class LlamaCommand extends Subcommand {
     private static CommandFailure failure(String problem, Path home) {
         String platform = BundledRelease.currentPlatform();
         String consequence;
-        if (DownloadedRelease.of(home).current().isPresent()) {
-            consequence = "Workers keep the release that was downloaded before.";
+        Optional<Path> release = DownloadedRelease.of(home).current();
+        if (release.isPresent()) {
+            consequence = "Workers use the release in %s.".formatted(release.get());
         } else if (BundledRelease.find(home).isPresent()) {
             consequence = "Workers use the bundled llama.cpp, which is older and has no CUDA.";
         } else if (platform.startsWith("windows")) {

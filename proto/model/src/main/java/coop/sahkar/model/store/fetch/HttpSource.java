@@ -1,6 +1,7 @@
 package coop.sahkar.model.store.fetch;
 
 import coop.sahkar.base.http.RetryAfter;
+import coop.sahkar.base.http.WebClient;
 import coop.sahkar.model.gguf.PartName;
 import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.store.piece.Cancellation;
@@ -31,9 +32,6 @@ import org.jspecify.annotations.Nullable;
 public final class HttpSource implements Source {
     private static final int PARTIAL_CONTENT = 206;
     private static final int OK = 200;
-    private static final int TOO_MANY_REQUESTS = 429;
-    private static final int SERVER_ERRORS = 500;
-    private static final int REQUEST_TIMEOUT = 408;
 
     /** Expired links that one read replaces before it fails and the fetcher backs off. */
     private static final int MAX_RENEWALS = 2;
@@ -85,7 +83,7 @@ public final class HttpSource implements Source {
         DownloadLink link = links.computeIfAbsent(range.file(), DownloadLink::new);
         int renewals = 0;
         int redirects = 0;
-        while (redirects <= HubConnection.MAX_REDIRECTS) {
+        while (redirects <= WebClient.MAX_REDIRECTS) {
             URI url =
                     link.get(
                             candidate -> redirectOf(candidate, range.file(), cancellation),
@@ -100,7 +98,9 @@ public final class HttpSource implements Source {
             if (linkRejected) {
                 link.onRefused(url, cancellation);
             }
-            if (!linkRejected || isTransient(outcome.status()) || renewals++ == MAX_RENEWALS) {
+            if (!linkRejected
+                    || WebClient.isTransient(outcome.status())
+                    || renewals++ == MAX_RENEWALS) {
                 outcome.throwIfFailed();
                 return;
             }
@@ -199,7 +199,8 @@ public final class HttpSource implements Source {
             }
             Body body = new Body();
             CompletableFuture<HttpResponse<Void>> response =
-                    client.httpClient()
+                    client.web()
+                            .httpClient()
                             .sendAsync(
                                     request.build(),
                                     info -> {
@@ -226,7 +227,7 @@ public final class HttpSource implements Source {
 
     private Outcome classify(URI requested, Range range, HttpResponse.ResponseInfo info) {
         int status = info.statusCode();
-        Optional<URI> next = HubConnection.redirectTarget(requested, status, info.headers());
+        Optional<URI> next = WebClient.redirectTarget(requested, status, info.headers());
         if (next.isPresent()) {
             return new Outcome(status, next.get(), null);
         }
@@ -236,10 +237,6 @@ public final class HttpSource implements Source {
                         status,
                         null,
                         errorFor(info, range.first(), !requested.equals(range.file())));
-    }
-
-    private static boolean isTransient(int status) {
-        return status >= SERVER_ERRORS || status == TOO_MANY_REQUESTS || status == REQUEST_TIMEOUT;
     }
 
     /**
@@ -264,7 +261,7 @@ public final class HttpSource implements Source {
                     "it ignores byte ranges and would send the whole file; use a server that"
                             + " honours Range");
         }
-        boolean retryable = signedLink || isTransient(status);
+        boolean retryable = signedLink || WebClient.isTransient(status);
         return new SourceException(
                 retryable ? SourceException.Kind.UNAVAILABLE : SourceException.Kind.UNUSABLE,
                 "it answered with HTTP status " + status,

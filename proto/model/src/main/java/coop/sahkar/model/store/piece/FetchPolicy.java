@@ -1,5 +1,7 @@
 package coop.sahkar.model.store.piece;
 
+import coop.sahkar.base.Backoff;
+
 /**
  * Concurrency, timeout and retry settings for downloads.
  *
@@ -38,8 +40,7 @@ public record FetchPolicy(
 
     /** Returns the backoff after {@code failures} consecutive failures. */
     public long backoffMillis(int failures) {
-        int doublings = Math.min(failures - 1, 20);
-        return Math.min(maxBackoffMillis, (long) firstBackoffMillis << doublings);
+        return new Backoff(firstBackoffMillis, maxBackoffMillis).millis(failures);
     }
 
     public static Builder builder() {
