@@ -10,6 +10,7 @@ import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.donor.install.DonorInstallation;
+import coop.sahkar.donor.service.LaunchAgent;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -117,12 +118,13 @@ public final class Sahkar implements Runnable {
         if (WindowsProcess.IS_WINDOWS) {
             WindowsProcess.prepareConsole();
         }
-        System.exit(
+        int code =
                 run(
                         WindowsProcess.IS_WINDOWS
                                 ? WindowsProcess.arguments(Sahkar.class, args)
                                 : args,
-                        System.getenv()));
+                        System.getenv());
+        System.exit(LaunchAgent.exitCode(code, args.length == 0 ? "" : args[0], System.getenv()));
     }
 
     @Override

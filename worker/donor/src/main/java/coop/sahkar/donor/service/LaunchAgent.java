@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -21,8 +22,22 @@ public record LaunchAgent(String command, Path home, String domain, Runner runne
     /** launchd unloads an agent in the background. */
     private static final int MAX_UNLOAD_SECONDS = 600;
 
+    /** launchd sets it to the job's label. */
+    private static final String LABEL_VARIABLE = "XPC_SERVICE_NAME";
+
+    private static final String LABEL_PREFIX = "coop.sahkar.";
+
+    /**
+     * Returns the code with which a command exits. launchd restarts an agent after every code but
+     * 0, so one that a restart cannot help reports success there; its log has the error.
+     */
+    public static int exitCode(int code, String command, Map<String, String> environment) {
+        boolean isAgent = (LABEL_PREFIX + command).equals(environment.get(LABEL_VARIABLE));
+        return isAgent && (code == ExitCode.USAGE || code == ExitCode.REMOVED) ? ExitCode.OK : code;
+    }
+
     private String label() {
-        return "coop.sahkar." + command;
+        return LABEL_PREFIX + command;
     }
 
     private Path log() {
@@ -47,7 +62,7 @@ public record LaunchAgent(String command, Path home, String domain, Runner runne
         <dict>
           <key>Label</key>%s
           <key>ProgramArguments</key><array>%s</array>
-          <key>EnvironmentVariables</key><dict><key>JAVA_HOME</key>%s</dict>
+          <key>EnvironmentVariables</key><dict><key>JAVA_HOME</key>%s<key>%s</key>%s</dict>
           <key>WorkingDirectory</key>%s
           <key>RunAtLoad</key><true/>
           <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
@@ -64,6 +79,8 @@ public record LaunchAgent(String command, Path home, String domain, Runner runne
                         string(label()),
                         arguments,
                         string(launch.javaHome()),
+                        LABEL_VARIABLE,
+                        string(label()),
                         string(launch.workingDirectory()),
                         launch.stopSeconds(),
                         command.equals("worker") ? 10 : 0,

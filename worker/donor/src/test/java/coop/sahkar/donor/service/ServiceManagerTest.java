@@ -3,6 +3,7 @@ package coop.sahkar.donor.service;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.base.process.ExitCode;
 import java.io.IOException;
 import java.io.StringReader;
 import java.nio.file.Files;
@@ -11,6 +12,7 @@ import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import javax.xml.parsers.DocumentBuilderFactory;
 import javax.xml.xpath.XPath;
 import javax.xml.xpath.XPathFactory;
@@ -45,6 +47,18 @@ class ServiceManagerTest {
         assertThat(path.evaluate(value.formatted("ProgramArguments") + "/string[4]", document))
                 .isEqualTo(OPTIONS.getLast());
         assertThat(path.evaluate(value.formatted("ExitTimeOut"), document)).isEqualTo("90");
+    }
+
+    @Test
+    void aLaunchAgentIsRestartedOnlyIfThatCanHelp() {
+        assertThat(new LaunchAgent("worker", folder, "gui/501", _ -> 0).render(launch()))
+                .contains("<key>XPC_SERVICE_NAME</key><string>coop.sahkar.worker</string>");
+        Map<String, String> agent = Map.of("XPC_SERVICE_NAME", "coop.sahkar.worker");
+        assertThat(LaunchAgent.exitCode(ExitCode.USAGE, "worker", agent)).isZero();
+        assertThat(LaunchAgent.exitCode(ExitCode.REMOVED, "worker", agent)).isZero();
+        assertThat(LaunchAgent.exitCode(ExitCode.FAILED, "worker", agent)).isEqualTo(1);
+        assertThat(LaunchAgent.exitCode(ExitCode.USAGE, "llama", agent)).isEqualTo(2);
+        assertThat(LaunchAgent.exitCode(ExitCode.USAGE, "worker", Map.of())).isEqualTo(2);
     }
 
     @Test
