@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.governance.record.SegmentSource;
@@ -7,7 +8,6 @@ import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.OptionalLong;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,7 +26,7 @@ public final class BackupLoop implements AutoCloseable {
     private final PoolView pool;
     private final SegmentSource segments;
     private final Time time;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private String lastError = "";
 
     /** When the last incomplete backup was made, which the store does not count. */
@@ -45,14 +45,14 @@ public final class BackupLoop implements AutoCloseable {
         this.pool = pool;
         this.segments = segments;
         this.time = time;
-        this.scheduler = time.newScheduler("sahkar-backup");
+        this.loop = new PeriodicTask("sahkar-backup", time);
     }
 
     /**
      * Starts the loop. The first check is delayed by a minute, so that there is state to back up.
      */
     public BackupLoop start() {
-        var _ = scheduler.scheduleWithFixedDelay(this::tick, 1, POLL_MINUTES, TimeUnit.MINUTES);
+        loop.start(this::tick, 1, POLL_MINUTES, TimeUnit.MINUTES);
         return this;
     }
 
@@ -123,6 +123,6 @@ public final class BackupLoop implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.audit;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -13,8 +14,6 @@ import coop.sahkar.proto.time.Time;
 import java.security.SecureRandom;
 import java.util.NavigableMap;
 import java.util.TreeMap;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
@@ -37,7 +36,7 @@ public final class AuditLoop implements AutoCloseable {
     private final LongSupplier unixMillis;
     private final RandomGenerator random = new SecureRandom();
     private final AuditCounts counts = new AuditCounts();
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private @Nullable Auditor auditor; // null unless leading
     private long lastAuditMillis;
 
@@ -53,7 +52,7 @@ public final class AuditLoop implements AutoCloseable {
         this.log = log;
         this.liveness = liveness;
         this.unixMillis = unixMillis;
-        this.scheduler = time.newScheduler("sahkar-audit");
+        this.loop = new PeriodicTask("sahkar-audit", time);
     }
 
     /**
@@ -62,9 +61,7 @@ public final class AuditLoop implements AutoCloseable {
      * @param probes sends probes along the same path as user requests
      */
     public void start(ProbeRunner probes) {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        () -> tick(probes), TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(() -> tick(probes), TICK_MILLIS);
     }
 
     /** Returns the trial outcomes since this coordinator started. */
@@ -126,6 +123,6 @@ public final class AuditLoop implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }

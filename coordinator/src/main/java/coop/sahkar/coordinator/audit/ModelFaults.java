@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.audit;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.proto.time.Time;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.slf4j.Logger;
@@ -28,24 +28,23 @@ public final class ModelFaults implements AutoCloseable {
 
     private final Map<String, String> causes = new ConcurrentHashMap<>();
     private final Predicate<String> published;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
 
     /**
      * @param published whether the model with this id is still published
      */
     public ModelFaults(Predicate<String> published, Time time) {
         this.published = published;
-        this.scheduler = time.newScheduler("sahkar-model-probe");
+        this.loop = new PeriodicTask("sahkar-model-probe", time);
     }
 
     /** Starts probing failing models with the given runner. */
     public void start(ProbeRunner probes) {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        () -> probe(probes),
-                        PROBE_INTERVAL_SECONDS,
-                        PROBE_INTERVAL_SECONDS,
-                        TimeUnit.SECONDS);
+        loop.start(
+                () -> probe(probes),
+                PROBE_INTERVAL_SECONDS,
+                PROBE_INTERVAL_SECONDS,
+                TimeUnit.SECONDS);
     }
 
     /** Records that a request for the model failed on every route. */
@@ -86,6 +85,6 @@ public final class ModelFaults implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RatisLog;
@@ -11,7 +12,6 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
-import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.proto.time.Time;
 import java.util.ArrayList;
@@ -20,7 +20,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -43,7 +42,7 @@ public final class ClusterMonitor implements AutoCloseable {
     private final RatisLog log;
     private final Consumer<Boolean> onAloneChanged;
     private final CompletableFuture<String> removed = new CompletableFuture<>();
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private volatile @Nullable CoordinatorRecord self;
     private volatile boolean explicitAddress;
     private boolean warned;
@@ -60,14 +59,12 @@ public final class ClusterMonitor implements AutoCloseable {
         this.id = id;
         this.log = log;
         this.onAloneChanged = onAloneChanged;
-        this.scheduler = time.newScheduler("sahkar-cluster");
+        this.loop = new PeriodicTask("sahkar-cluster", time);
         var _ = log.removed().thenRun(this::onRemoved);
     }
 
     public void start() {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::tick, TICK_MILLIS);
     }
 
     /**
@@ -78,7 +75,7 @@ public final class ClusterMonitor implements AutoCloseable {
     public void announce(CoordinatorRecord record, boolean explicitAddress) {
         this.explicitAddress = explicitAddress;
         self = record;
-        scheduler.execute(this::tick);
+        loop.execute(this::tick);
     }
 
     /**
@@ -89,24 +86,18 @@ public final class ClusterMonitor implements AutoCloseable {
     }
 
     private void tick() {
-        try {
-            RaftMembers.View view = log.members().view();
-            Set<String> members =
-                    view.members().stream()
-                            .map(RaftMembers.Member::id)
-                            .collect(Collectors.toCollection(TreeSet::new));
-            trackMembership(members);
-            if (members.contains(id) && !view.leaderId().isEmpty()) {
-                for (Command command : pendingCommands(members)) {
-                    log.propose(command)
-                            .ifPresent(refusal ->
-                                    LOG.warn("{} was refused: {}", command, refusal.message()));
-                }
+        RaftMembers.View view = log.members().view();
+        Set<String> members =
+                view.members().stream()
+                        .map(RaftMembers.Member::id)
+                        .collect(Collectors.toCollection(TreeSet::new));
+        trackMembership(members);
+        if (members.contains(id) && !view.leaderId().isEmpty()) {
+            for (Command command : pendingCommands(members)) {
+                log.propose(command)
+                        .ifPresent(refusal ->
+                                LOG.warn("{} was refused: {}", command, refusal.message()));
             }
-        } catch (LogUnavailableException e) {
-            LOG.debug("log unavailable; cannot update the coordinator records now", e);
-        } catch (RuntimeException e) {
-            LOG.error("updating the coordinator records failed and will be retried", e);
         }
     }
 
@@ -221,14 +212,6 @@ public final class ClusterMonitor implements AutoCloseable {
     /** Stops the monitor, letting a proposal in progress finish. */
     @Override
     public void close() {
-        scheduler.shutdown();
-        try {
-            if (!scheduler.awaitTermination(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
-                scheduler.shutdownNow();
-            }
-        } catch (InterruptedException e) {
-            scheduler.shutdownNow();
-            Thread.currentThread().interrupt();
-        }
+        loop.finish(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
     }
 }

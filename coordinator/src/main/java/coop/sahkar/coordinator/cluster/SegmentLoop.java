@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.cluster;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.SealRecord;
-import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.Segment;
@@ -14,8 +14,6 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,7 +31,7 @@ public final class SegmentLoop implements AutoCloseable {
 
     private final RatisLog log;
     private final SegmentStore store;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private long ticks;
     private int failedFetches;
     private boolean warnedOfDisk;
@@ -44,30 +42,22 @@ public final class SegmentLoop implements AutoCloseable {
     public SegmentLoop(RatisLog log, Time time) {
         this.log = log;
         this.store = log.segments();
-        this.scheduler = time.newScheduler("sahkar-segments");
+        this.loop = new PeriodicTask("sahkar-segments", time);
     }
 
     public void start() {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::tick, TICK_MILLIS);
     }
 
     private void tick() {
-        try {
-            scrub();
-            fetchMissing();
-            seal();
-        } catch (LogUnavailableException e) {
-            LOG.debug("log unavailable; cannot seal the record now", e);
-        } catch (RuntimeException e) {
-            LOG.error("maintaining the record's segments failed and will be retried", e);
-        }
+        scrub();
+        fetchMissing();
+        seal();
     }
 
     /** Writes each file first, so that a failure here only leaves its entries in the state. */
     private void seal() {
-        while (log.isLeader() && !scheduler.isShutdown()) {
+        while (log.isLeader() && !loop.isClosed()) {
             PoolState state = log.state();
             SealRecord seal = RecordRules.dueSeal(state).orElse(null);
             if (seal == null
@@ -119,7 +109,7 @@ public final class SegmentLoop implements AutoCloseable {
         Collections.rotate(missing, -failedFetches);
         int failures = 0;
         for (Segment segment : missing) {
-            if (scheduler.isShutdown() || failures == MAX_FAILED_FETCHES_PER_TICK) {
+            if (loop.isClosed() || failures == MAX_FAILED_FETCHES_PER_TICK) {
                 break;
             }
             if (!store.repair(segment)) {
@@ -145,6 +135,6 @@ public final class SegmentLoop implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }

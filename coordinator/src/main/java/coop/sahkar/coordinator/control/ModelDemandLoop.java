@@ -1,15 +1,13 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.CompletePublication;
-import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,7 +23,7 @@ public final class ModelDemandLoop implements AutoCloseable {
     private final OnDemandRoutes routes;
     private final Time time;
     private final ModelDemand demand;
-    private final ScheduledExecutorService timer;
+    private final PeriodicTask loop;
     private final AtomicBoolean wakeUpPending = new AtomicBoolean();
 
     public ModelDemandLoop(ReplicatedLog log, OnDemandRoutes routes, Time time) {
@@ -33,7 +31,7 @@ public final class ModelDemandLoop implements AutoCloseable {
         this.routes = routes;
         this.time = time;
         this.demand = new ModelDemand(time::unixMillis);
-        this.timer = time.newScheduler("model-demand");
+        this.loop = new PeriodicTask("model-demand", time);
     }
 
     public ModelDemand demand() {
@@ -43,13 +41,13 @@ public final class ModelDemandLoop implements AutoCloseable {
     public void start() {
         demand.onFirstWait(this::wakeUp);
         long millis = ModelDemand.MIN_INTERVAL_MILLIS;
-        var _ = timer.scheduleWithFixedDelay(this::tick, millis, millis, TimeUnit.MILLISECONDS);
+        loop.start(this::tick, millis);
     }
 
     private void wakeUp() {
         try {
             if (wakeUpPending.compareAndSet(false, true)) {
-                timer.execute(this::tick);
+                loop.execute(this::tick);
             }
         } catch (RejectedExecutionException _) {
             LOG.debug("not loading a model: the coordinator is shutting down");
@@ -58,27 +56,21 @@ public final class ModelDemandLoop implements AutoCloseable {
 
     private void tick() {
         wakeUpPending.set(false);
-        try {
-            demand.due(log.state())
-                    .forEach(command -> {
-                        var _ = log.propose(command);
-                    });
-            for (ModelRecord model : log.state().models().values()) {
-                if (model.phase().isIncomplete()
-                        && log.isLeader()
-                        && routes.availability(model).readiness().ready()) {
-                    var _ = log.propose(new CompletePublication(model.id(), time.unixMillis()));
-                }
+        demand.due(log.state())
+                .forEach(command -> {
+                    var _ = log.propose(command);
+                });
+        for (ModelRecord model : log.state().models().values()) {
+            if (model.phase().isIncomplete()
+                    && log.isLeader()
+                    && routes.availability(model).readiness().ready()) {
+                var _ = log.propose(new CompletePublication(model.id(), time.unixMillis()));
             }
-        } catch (LogUnavailableException e) {
-            LOG.debug("the demand for models cannot be recorded now", e);
-        } catch (RuntimeException e) {
-            LOG.error("recording the demand for models failed and will be tried again", e);
         }
     }
 
     @Override
     public void close() {
-        timer.shutdownNow();
+        loop.close();
     }
 }

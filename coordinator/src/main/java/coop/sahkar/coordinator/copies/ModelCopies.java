@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.copies;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.copies.CopyRetention.Absence;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -27,7 +28,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -56,7 +56,7 @@ public final class ModelCopies implements AutoCloseable {
     private final long budgetBytes;
     private final Supplier<List<String>> localFiles;
     private final PublishOptions options;
-    private final ScheduledExecutorService thread;
+    private final PeriodicTask loop;
     private final Cancellation cancellation = new Cancellation();
 
     /** These three are by model id. */
@@ -95,9 +95,9 @@ public final class ModelCopies implements AutoCloseable {
         this.options =
                 PublishOptions.local(List.of(gateway), coordinator.time())
                         .withTransport(coordinator.transport());
-        this.thread = coordinator.time().newScheduler("model-copies");
+        this.loop = new PeriodicTask("model-copies", coordinator.time());
         coordinator.setCopies(this::state);
-        var _ = thread.scheduleWithFixedDelay(this::tick, 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::tick, 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     private Optional<ModelCopy> state(String modelId) {
@@ -130,8 +130,6 @@ public final class ModelCopies implements AutoCloseable {
             }
         } catch (InterruptedException | CancellationException _) {
             LOG.debug("copying has stopped: the coordinator is shutting down");
-        } catch (RuntimeException e) {
-            LOG.error("keeping copies of the models failed and will be tried again", e);
         }
     }
 
@@ -318,7 +316,7 @@ public final class ModelCopies implements AutoCloseable {
     @Override
     public void close() {
         cancellation.cancel();
-        thread.shutdownNow();
+        loop.close();
         List.copyOf(served.keySet()).forEach(this::stopServing);
     }
 }

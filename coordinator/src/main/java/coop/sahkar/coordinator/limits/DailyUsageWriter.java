@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.limits;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.state.command.Command.RecordDayUsage;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -8,7 +9,6 @@ import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.proto.time.Time;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,19 +28,17 @@ public final class DailyUsageWriter implements AutoCloseable {
 
     private final ReplicatedLog log;
     private final LocalAccountLimiter local;
-    private final ScheduledExecutorService timer;
+    private final PeriodicTask loop;
 
     public DailyUsageWriter(ReplicatedLog log, LocalAccountLimiter local, Time time) {
         this.log = log;
         this.local = local;
-        this.timer = time.newScheduler("day-usage");
+        this.loop = new PeriodicTask("day-usage", time);
     }
 
     /** Starts the periodic writes. */
     public void start() {
-        var _ =
-                timer.scheduleWithFixedDelay(
-                        this::flush, INTERVAL_MILLIS, INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::flush, INTERVAL_MILLIS);
     }
 
     /** Persists the usage that changed since the last write, if any. */
@@ -77,18 +75,9 @@ public final class DailyUsageWriter implements AutoCloseable {
     /** Writes the remaining usage. The wait is bounded, because the quorum may be gone. */
     @Override
     public void close() {
-        if (!timer.isShutdown()) {
-            timer.execute(this::flush);
+        if (!loop.isClosed()) {
+            loop.execute(this::flush);
         }
-        timer.shutdown();
-        try {
-            if (!timer.awaitTermination(CLOSE_SECONDS, TimeUnit.SECONDS)) {
-                LOG.warn("timed out persisting the final daily usage");
-                timer.shutdownNow();
-            }
-        } catch (InterruptedException _) {
-            timer.shutdownNow();
-            Thread.currentThread().interrupt();
-        }
+        loop.finish(CLOSE_SECONDS, TimeUnit.SECONDS);
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.liveness;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.proto.time.Time;
@@ -14,12 +15,9 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Periodically probes the published download sources of every model, so that placement does not
@@ -41,12 +39,10 @@ public final class SourceMonitor implements AutoCloseable {
      */
     private static final int MAX_FAILURES = 2;
 
-    private static final Logger LOG = LoggerFactory.getLogger(SourceMonitor.class);
-
     private final PoolView pool;
     private final Predicate<String> isOffered;
     private final int connectTimeoutMillis;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private volatile Set<String> downSources = Set.of();
     private volatile Runnable onChange = () -> {};
     private final SortedMap<String, Integer> failures = new TreeMap<>();
@@ -63,14 +59,12 @@ public final class SourceMonitor implements AutoCloseable {
         this.isOffered = isOffered;
         this.pool = pool;
         this.connectTimeoutMillis = Math.toIntExact(time.stretch(CONNECT_TIMEOUT_MILLIS));
-        this.scheduler = time.newScheduler("sahkar-sources");
+        this.loop = new PeriodicTask("sahkar-sources", time);
     }
 
     /** Starts the periodic probes. */
     public void start() {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        this::poll, 0, POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::poll, 0, POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     /**
@@ -79,7 +73,7 @@ public final class SourceMonitor implements AutoCloseable {
      */
     public void pollNow() {
         if (pollPending.compareAndSet(false, true)) {
-            scheduler.execute(() -> {
+            loop.execute(() -> {
                 pollPending.set(false);
                 poll();
             });
@@ -104,32 +98,28 @@ public final class SourceMonitor implements AutoCloseable {
     }
 
     private void poll() {
-        try {
-            SortedSet<String> sources = new TreeSet<>();
-            pool.state().models().values().forEach(model -> sources.addAll(model.sources()));
-            failures.keySet().retainAll(sources);
-            for (String source : sources) {
-                boolean onWeb = ModelRecord.isWebSource(source);
-                if (!onWeb || round % WEB_POLL_ROUNDS == 0 || !failures.containsKey(source)) {
-                    probe(source);
-                }
+        SortedSet<String> sources = new TreeSet<>();
+        pool.state().models().values().forEach(model -> sources.addAll(model.sources()));
+        failures.keySet().retainAll(sources);
+        for (String source : sources) {
+            boolean onWeb = ModelRecord.isWebSource(source);
+            if (!onWeb || round % WEB_POLL_ROUNDS == 0 || !failures.containsKey(source)) {
+                probe(source);
             }
-            round++;
-            sources.removeIf(source -> failures.getOrDefault(source, 0) < MAX_FAILURES);
-            if (!sources.equals(downSources)) {
-                downSources = sources;
-                onChange.run();
-            }
-            SortedSet<String> unavailable = new TreeSet<>();
-            for (ModelRecord model : pool.state().models().values()) {
-                if (model.sources().stream().allMatch(this::isDown)) {
-                    unavailable.add(model.id());
-                }
-            }
-            modelsWithoutSource = Collections.unmodifiableSortedSet(unavailable);
-        } catch (RuntimeException e) {
-            LOG.error("failed to probe model sources; will retry", e);
         }
+        round++;
+        sources.removeIf(source -> failures.getOrDefault(source, 0) < MAX_FAILURES);
+        if (!sources.equals(downSources)) {
+            downSources = sources;
+            onChange.run();
+        }
+        SortedSet<String> unavailable = new TreeSet<>();
+        for (ModelRecord model : pool.state().models().values()) {
+            if (model.sources().stream().allMatch(this::isDown)) {
+                unavailable.add(model.id());
+            }
+        }
+        modelsWithoutSource = Collections.unmodifiableSortedSet(unavailable);
     }
 
     private void probe(String source) {
@@ -160,6 +150,6 @@ public final class SourceMonitor implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
@@ -19,8 +20,6 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,7 +35,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     private final Liveness liveness;
     private final Distances distances;
     private final SourceMonitor sources;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
 
     private final PlacementController controller = new PlacementController();
     private final Time time;
@@ -58,15 +57,13 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
         this.time = time;
         this.liveness = liveness;
         this.sources = sources;
-        this.scheduler = time.newScheduler("sahkar-placement");
+        this.loop = new PeriodicTask("sahkar-placement", time);
     }
 
     /** Starts the loop and the source monitor. */
     public void start() {
         sources.start();
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::tick, TICK_MILLIS);
     }
 
     /** Stops proposing. Planning continues, so that shortfalls are still reported. */
@@ -122,8 +119,6 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
         } catch (LogUnavailableException e) {
             LOG.warn(
                     "a placement could not be adopted and will be tried again: {}", e.getMessage());
-        } catch (RuntimeException e) {
-            LOG.error("planning failed and will be tried again", e);
         }
     }
 
@@ -156,7 +151,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
         sources.close();
     }
 }

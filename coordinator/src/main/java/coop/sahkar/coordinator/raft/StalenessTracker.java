@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.proto.time.Time;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
@@ -17,7 +17,7 @@ final class StalenessTracker implements AutoCloseable {
 
     private final Runnable quorumRead;
     private final AtomicLong confirmedNanos;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private final Time time;
 
     /**
@@ -29,17 +29,12 @@ final class StalenessTracker implements AutoCloseable {
         this.quorumRead = quorumRead;
         this.time = time;
         this.confirmedNanos = new AtomicLong(time.nanoTime());
-        this.scheduler = time.newScheduler("sahkar-freshness");
+        this.loop = new PeriodicTask("sahkar-freshness", time);
     }
 
     /** Starts the periodic check. */
     void start() {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        this::tick,
-                        CHECK_INTERVAL_MILLIS,
-                        CHECK_INTERVAL_MILLIS,
-                        TimeUnit.MILLISECONDS);
+        loop.start(this::tick, CHECK_INTERVAL_MILLIS);
     }
 
     private void tick() {
@@ -66,6 +61,6 @@ final class StalenessTracker implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }

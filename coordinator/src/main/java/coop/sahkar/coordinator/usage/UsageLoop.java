@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.usage;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command.PostUsage;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
@@ -7,7 +8,6 @@ import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.proto.time.Time;
 import java.util.Optional;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
@@ -29,7 +29,7 @@ public final class UsageLoop implements AutoCloseable {
     private final ReplicatedLog log;
     private final UsageBuffer buffer;
     private final LongSupplier unixMillis;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private final Time time;
     private long lastFlushNanos;
 
@@ -51,14 +51,12 @@ public final class UsageLoop implements AutoCloseable {
         this.unixMillis = unixMillis;
         this.time = time;
         this.lastFlushNanos = time.nanoTime();
-        this.scheduler = time.newScheduler("sahkar-usage");
+        this.loop = new PeriodicTask("sahkar-usage", time);
     }
 
     /** Starts the loop. */
     public void start() {
-        var _ =
-                scheduler.scheduleWithFixedDelay(
-                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        loop.start(this::tick, TICK_MILLIS);
     }
 
     private void tick() {
@@ -115,18 +113,9 @@ public final class UsageLoop implements AutoCloseable {
     /** Posts the remaining usage if the log is available. */
     @Override
     public void close() {
-        if (!scheduler.isShutdown() && !log.leaderId().isEmpty()) {
-            scheduler.execute(this::flush);
+        if (!loop.isClosed() && !log.leaderId().isEmpty()) {
+            loop.execute(this::flush);
         }
-        scheduler.shutdown();
-        try {
-            if (!scheduler.awaitTermination(CLOSE_TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
-                LOG.warn("the last usage could not be posted in time");
-                scheduler.shutdownNow();
-            }
-        } catch (InterruptedException _) {
-            scheduler.shutdownNow();
-            Thread.currentThread().interrupt();
-        }
+        loop.finish(CLOSE_TIMEOUT_SECONDS, TimeUnit.SECONDS);
     }
 }

@@ -1,7 +1,9 @@
 package coop.sahkar.coordinator.state.command;
 
+import coop.sahkar.base.PeriodicTask.TransientException;
+
 /** Thrown when the replicated log is unavailable. The message is suitable for users. */
-public class LogUnavailableException extends RuntimeException {
+public class LogUnavailableException extends TransientException {
     private static final long serialVersionUID = 1;
 
     public LogUnavailableException(String message, Throwable cause) {
@@ -9,6 +11,6 @@ public class LogUnavailableException extends RuntimeException {
     }
 
     public LogUnavailableException(String message) {
-        super(message);
+        super(message, null);
     }
 }

@@ -7,6 +7,7 @@ import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import coop.sahkar.base.ModelNames;
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -40,21 +41,17 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Polls the pool's status for the dashboard, more often while there are subscribers. Each snapshot
  * is computed and serialized once, regardless of their number. All work runs on one thread.
  */
 public final class PoolMonitor implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(PoolMonitor.class);
 
     /** The poll interval while there are subscribers. */
     public static final int POLL_MILLIS = 2_000;
@@ -67,10 +64,10 @@ public final class PoolMonitor implements AutoCloseable {
     private final GatewayMetrics metrics;
     private final WorkerPseudonyms names;
     private final Time time;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
     private final Set<Subscriber> subscribers = ConcurrentHashMap.newKeySet();
 
-    // The fields below are confined to the scheduler thread.
+    // The fields below are confined to the loop's thread.
     private final PoolEventLog eventLog = new PoolEventLog();
     private final ActivityHistory activity = new ActivityHistory();
     private final Map<PageVisibility, Snapshot> snapshots = new EnumMap<>(PageVisibility.class);
@@ -89,7 +86,7 @@ public final class PoolMonitor implements AutoCloseable {
         /** Whether the client has yet to consume the last write. */
         private final AtomicBoolean writePending = new AtomicBoolean();
 
-        /** The last event sent; confined to the scheduler thread. */
+        /** The last event sent; confined to the loop's thread. */
         private @Nullable HttpData lastSent;
 
         Subscriber(HttpResponseWriter response, PageVisibility visibility) {
@@ -122,8 +119,8 @@ public final class PoolMonitor implements AutoCloseable {
         this.metrics = metrics;
         this.names = names;
         this.time = pool.time();
-        this.scheduler = time.newScheduler("pool-watch");
-        var _ = scheduler.scheduleWithFixedDelay(this::tick, 0, POLL_MILLIS, TimeUnit.MILLISECONDS);
+        this.loop = new PeriodicTask("pool-watch", time);
+        loop.start(this::tick, 0, POLL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     /** {@code GET /v1/pool}. */
@@ -182,7 +179,7 @@ public final class PoolMonitor implements AutoCloseable {
                                                     .set(HttpHeaderNames.CACHE_CONTROL, "no-store")
                                                     .build(),
                                             body.get()),
-                            scheduler));
+                            loop));
         } catch (RejectedExecutionException closing) {
             return OpenAiErrors.response(Problems.coordinatorStopping());
         }
@@ -213,8 +210,7 @@ public final class PoolMonitor implements AutoCloseable {
         var _ =
                 response.whenConsumed()
                         .thenRunAsync(
-                                () -> subscriber.send(freshSnapshot(visibility).event()),
-                                scheduler);
+                                () -> subscriber.send(freshSnapshot(visibility).event()), loop);
         return response;
     }
 
@@ -223,17 +219,13 @@ public final class PoolMonitor implements AutoCloseable {
     }
 
     private void tick() {
-        try {
-            if (subscribers.isEmpty() && ticks++ % IDLE_POLL_FACTOR != 0) {
-                recordActivity();
-                return;
-            }
-            poll();
-            subscribers.forEach(
-                    subscriber -> subscriber.send(cachedSnapshot(subscriber.visibility).event()));
-        } catch (RuntimeException bug) {
-            LOG.error("failed to update the pool snapshot", bug);
+        if (subscribers.isEmpty() && ticks++ % IDLE_POLL_FACTOR != 0) {
+            recordActivity();
+            return;
         }
+        poll();
+        subscribers.forEach(
+                subscriber -> subscriber.send(cachedSnapshot(subscriber.visibility).event()));
     }
 
     private void recordActivity() {
@@ -325,7 +317,7 @@ public final class PoolMonitor implements AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
         subscribers.forEach(subscriber -> subscriber.response.close());
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.alerts;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
@@ -7,8 +8,6 @@ import java.io.IOException;
 import java.time.Instant;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -27,7 +26,7 @@ public final class AlertLoop implements AutoCloseable {
     private final Webhook webhook;
     private final Supplier<CertificateStatus> webCertificate;
     private final AlertTracker tracker;
-    private final ScheduledExecutorService timer;
+    private final PeriodicTask loop;
     private String pending = "";
     private int ticksPending;
 
@@ -41,10 +40,8 @@ public final class AlertLoop implements AutoCloseable {
         this.webhook = webhook;
         this.webCertificate = webCertificate;
         this.tracker = new AlertTracker(visibility, pool.time().unixMillis());
-        this.timer = pool.time().newScheduler("alerts");
-        var _ =
-                timer.scheduleWithFixedDelay(
-                        this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        this.loop = new PeriodicTask("alerts", pool.time());
+        loop.start(this::tick, TICK_MILLIS);
     }
 
     private void tick() {
@@ -72,8 +69,6 @@ public final class AlertLoop implements AutoCloseable {
             pending = ticksPending > (MAX_ATTEMPTS - 1) * TICKS_PER_ATTEMPT ? "" : pending;
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
-        } catch (RuntimeException e) {
-            LOG.error("checking for alerts failed and will be tried again", e);
         }
     }
 
@@ -100,6 +95,6 @@ public final class AlertLoop implements AutoCloseable {
 
     @Override
     public void close() {
-        timer.shutdownNow();
+        loop.close();
     }
 }

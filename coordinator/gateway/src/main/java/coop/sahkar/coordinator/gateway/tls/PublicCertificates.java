@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.tls;
 
 import com.google.common.net.HostAndPort;
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.CertificateSource;
@@ -20,7 +21,6 @@ import java.time.Instant;
 import java.time.ZoneOffset;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -57,7 +57,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
     private final ChallengeResponder responder;
     private final @Nullable CertificateProvider provider;
     private final @Nullable SslContext poolContext;
-    private final ScheduledExecutorService scheduler;
+    private final PeriodicTask loop;
 
     // Owned by the scheduler's thread:
     private @Nullable ServerCertificate reportedCertificate;
@@ -72,7 +72,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
         this.baseUrl = () -> options.baseUrl(pool);
         this.responder = new ChallengeResponder(time);
         this.poolContext = tls == null ? null : poolContext(tls);
-        this.scheduler = time.newScheduler("public-certificate");
+        this.loop = new PeriodicTask("public-certificate", time);
         this.provider =
                 tls == null
                         ? null
@@ -108,9 +108,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
         CertificateProvider source = provider;
         if (source != null) {
             reportedCertificate = current();
-            var _ =
-                    scheduler.scheduleWithFixedDelay(
-                            () -> refresh(source, notes), 0, REFRESH_SECONDS, TimeUnit.SECONDS);
+            loop.start(() -> refresh(source, notes), 0, REFRESH_SECONDS, TimeUnit.SECONDS);
         }
     }
 
@@ -122,7 +120,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
         } catch (RuntimeException e) {
             LOG.warn("the public certificate could not be refreshed", e);
         }
-        if (!scheduler.isShutdown()) {
+        if (!loop.isClosed()) {
             report(notes);
         }
     }
@@ -242,6 +240,6 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
 
     @Override
     public void close() {
-        scheduler.shutdownNow();
+        loop.close();
     }
 }
