@@ -5,7 +5,7 @@
     <parent>
         <groupId>coop.sahkar</groupId>
         <artifactId>sahkar-parent</artifactId>
-        <version>0.1.0</version>
+        <version>0.2.0</version>
     </parent>
     <artifactId>sahkar-deploy</artifactId>
     <name>Sahkar deploy</name>
@@ -150,7 +150,7 @@
                         </goals>
                         <configuration>
                             <target unless="sahkar.built">
-                                <delete dir="${project.basedir}/target/younger"/>
+                                <delete dir="${project.basedir}/target/generated-lib"/>
                                 <delete includeemptydirs="true">
                                     <fileset dir="${distribution}" excludes="aot/**"
                                              defaultexcludes="false" erroronmissingdir="false"/>
@@ -158,8 +158,13 @@
                                 <java classname="coop.sahkar.deploy.packaging.ClassVersionUpgrader" fork="true" failonerror="true"
                                       jvm="${java.home}/bin/java" classpath="${project.build.outputDirectory}">
                                     <arg value="${info.picocli:picocli:jar}"/>
-                                    <arg value="${project.basedir}/target/younger"/>
+                                    <arg value="${project.basedir}/target/generated-lib"/>
                                 </java>
+                                <exec executable="sh" failonerror="true" logError="true"
+                                      output="${project.basedir}/target/generated-lib/release.txt">
+                                    <arg value="${project.basedir}/src/main/release-name.sh"/>
+                                    <arg value="${project.version}"/>
+                                </exec>
                             </target>
                         </configuration>
                     </execution>

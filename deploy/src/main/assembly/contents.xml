@@ -21,7 +21,7 @@
             <outputDirectory>container</outputDirectory>
         </fileSet>
         <fileSet>
-            <directory>target/younger</directory>
+            <directory>target/generated-lib</directory>
             <outputDirectory>lib</outputDirectory>
         </fileSet>
         <fileSet>

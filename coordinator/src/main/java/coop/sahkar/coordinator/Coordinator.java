@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditCounts;
@@ -253,7 +254,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private PoolStatusView createStatusView(LatencyTable latencies) {
         return new PoolStatusView(
                 id,
-                softwareVersion(),
+                Release.current().name(),
                 log,
                 liveness,
                 latencies,
@@ -394,11 +395,6 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     public CompletableFuture<String> removed() {
         return clusterMonitor.removed();
-    }
-
-    private static String softwareVersion() {
-        String version = Coordinator.class.getPackage().getImplementationVersion();
-        return version == null ? "development" : version;
     }
 
     /** Returns the service that selects routes. */

@@ -38,7 +38,12 @@ final class PoolNotices {
                         .findFirst()
                         .map(model -> model.getExplanation() + Outages.absences(status, true))
                         .orElse("");
-        this.common = PoolNotice.newBuilder().setPoolName(poolName).setOutage(outage).build();
+        this.common =
+                PoolNotice.newBuilder()
+                        .setPoolName(poolName)
+                        .setOutage(outage)
+                        .setSoftware(status.getSoftware())
+                        .build();
         status.getWorkersList().stream()
                 .filter(WorkerStatus::getPresent)
                 .forEach(worker ->

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.contentOf;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.e2e.Homes.Nat;
@@ -47,6 +48,7 @@ class InstallerIT {
     private final List<Process> processes = new ArrayList<>();
     private final Set<String> commandsRun = new TreeSet<>();
     private String address = "";
+    private Path founderLauncher = Distribution.launcher();
 
     /** The command that enters the donor's network namespace. */
     private String enterHome = "";
@@ -200,6 +202,61 @@ class InstallerIT {
     }
 
     @Test
+    void aWorkerUpgradesItselfAndRollsBackAReleaseThatDoesNotStart() throws Exception {
+        Path pool = scratch.resolve("pool");
+        String copy =
+                "cp -rs \"$0\" \"$1\" && cd \"$1\" && rm -rf aot bin %s && cp -r \"$0/bin\" .";
+        start(
+                        "founder",
+                        copy.formatted(Release.FILE),
+                        Distribution.folder().toString(),
+                        pool.toString())
+                .finish(0);
+        Files.writeString(pool.resolve(Release.FILE), "1.0.0");
+        founderLauncher = pool.resolve("bin/sahkar");
+        String line = startPool(Pool.LOOPBACK);
+        String install =
+                line.replace("{token}", joinToken()) + " --no-start --memory 1G --threads 1";
+        start("donor", install).finish(0);
+        Shell worker = start("donor", "exec sahkar worker --auto-upgrade yes");
+        try {
+            String launcher = Files.readString(founderLauncher);
+            upgradePool("1.1.0", launcher.replace("set -eu", "[ \"$1\" != worker ] || exit 1"));
+            await().until(worker::output, text -> text.contains("1.1.0 did not start here"));
+            assertThat(worker.output())
+                    .containsSubsequence(
+                            "The pool runs Sahkar 1.1.0", "Paused for an upgrade", "was restored");
+            assertThat(asDonor(0, "version")).startsWith("sahkar 1.0.0");
+
+            upgradePool("1.2.0", launcher);
+            await().until(worker::output, text -> text.contains("Upgraded to Sahkar 1.2.0"));
+            await().until(
+                            () -> asFounder("status --json -c " + address).replaceAll("\\s", ""),
+                            status -> status.matches(".*\"software\":\"1.2.0\",\"library\".*"));
+        } finally {
+            start("donor", "sahkar drain").process().waitFor();
+        }
+    }
+
+    /** Restarts the coordinator as another release, with this launcher for its donors. */
+    private void upgradePool(String release, String launcher) throws Exception {
+        Process running =
+                processes.stream()
+                        .filter(process ->
+                                process.info()
+                                        .commandLine()
+                                        .orElse("")
+                                        .contains("Sahkar coordinator"))
+                        .findFirst()
+                        .orElseThrow();
+        running.destroy();
+        running.waitFor();
+        Files.writeString(scratch.resolve("pool").resolve(Release.FILE), release);
+        Files.writeString(founderLauncher, launcher);
+        String _ = awaitPool(start("founder", "exec '%s' coordinator".formatted(founderLauncher)));
+    }
+
+    @Test
     void aFullDiskInstallsNothing() throws Exception {
         assumeTrue(
                 "root".equals(System.getProperty("user.name")),
@@ -221,7 +278,11 @@ class InstallerIT {
                 start(
                         "founder",
                         "exec '%s' coordinator init --name forest --listen %s --raft-listen 127.0.0.1:%d"
-                                .formatted(Distribution.launcher(), address, FreePort.pick()));
+                                .formatted(founderLauncher, address, FreePort.pick()));
+        return awaitPool(coordinator);
+    }
+
+    private String awaitPool(Shell coordinator) throws Exception {
         String curl =
                 "curl -fsS --cacert ~/.local/share/sahkar/coordinator/tls/ca.pem https://"
                         + address;

@@ -2,6 +2,8 @@ package coop.sahkar.deploy.rules;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.Release;
+import coop.sahkar.coordinator.gateway.download.DonorFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,7 +14,7 @@ import java.util.jar.JarFile;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Every module's jar declares its version, which status pages and worker reports show. */
+/** Every module's jar declares its version, and the distribution its release. */
 class JarVersionIT {
     private static final Path LIBRARIES = SourceTree.root().resolve("deploy/target/sahkar/lib");
 
@@ -30,6 +32,19 @@ class JarVersionIT {
         assertThat(versions).hasSizeGreaterThanOrEqualTo(6);
         assertThat(versions)
                 .allSatisfy((name, version) -> assertThat(name).endsWith("-" + version + ".jar"));
+    }
+
+    @Test
+    void theDistributionHasTheVersionAndABuildId() throws IOException {
+        Release release = Release.of(LIBRARIES.resolveSibling("."));
+        assertThat(LIBRARIES.resolve("sahkar-base-" + release.version() + ".jar")).exists();
+        assertThat(release.buildId())
+                .matches(
+                        Files.exists(SourceTree.root().resolve(".git"))
+                                ? "\\d{12}\\.\\p{XDigit}{8,}(\\.dirty)?"
+                                : "unknown");
+        assertThat(DonorFiles.program(LIBRARIES.resolveSibling(".").normalize()))
+                .containsKey(Release.FILE);
     }
 
     private static String version(Path jar) throws IOException {

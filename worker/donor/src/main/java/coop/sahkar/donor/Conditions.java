@@ -31,6 +31,9 @@ final class Conditions {
     /** Far less than the time after which a machine goes to sleep. */
     static final long POWER_MILLIS = 30_000;
 
+    /** Longer than the gaps within a chat. */
+    static final long IDLE_MILLIS = 5 * 60_000;
+
     private static final long NEVER = Long.MIN_VALUE / 2;
     private static final DateTimeFormatter WHEN =
             DateTimeFormatter.ofPattern("EEE d MMM HH:mm", Locale.ENGLISH);
@@ -64,6 +67,11 @@ final class Conditions {
     /** Records that the worker has just computed, so that GPU load may be its own. */
     void onComputed(long monotonicMillis) {
         computedAtMillis = monotonicMillis;
+    }
+
+    /** True if the worker has computed nothing for {@link #IDLE_MILLIS}. */
+    boolean isIdle(long monotonicMillis) {
+        return monotonicMillis - computedAtMillis >= IDLE_MILLIS;
     }
 
     /** Returns why the worker must not run, as a line for the donor; empty if it may. */

@@ -28,6 +28,7 @@ public enum Limit {
     ON_BATTERY("On battery", "run", "pause"),
     KEEP_AWAKE("Keep awake on mains power", "yes", "no"),
     UNLOAD_IDLE("Unload idle models after", "off", "30 min"),
+    AUTO_UPGRADE("Upgrade automatically", "no", "yes"),
     NAME("Machine name", "its host name", "Kitchen laptop");
 
     /** Slower links could not even carry keepalives on time. */
@@ -73,7 +74,14 @@ public enum Limit {
         return switch (this) {
             case MEMORY, VRAM, GPU, GPU_CARDS, THREADS, DISK, LOG_DISK, CACHE_DISK, UPLOAD, NAME ->
                     true;
-            case MONTHLY_TRAFFIC, HOURS, WHEN_IDLE, ON_BATTERY, KEEP_AWAKE, UNLOAD_IDLE -> false;
+            case MONTHLY_TRAFFIC,
+                    HOURS,
+                    WHEN_IDLE,
+                    ON_BATTERY,
+                    KEEP_AWAKE,
+                    UNLOAD_IDLE,
+                    AUTO_UPGRADE ->
+                    false;
         };
     }
 
@@ -116,7 +124,7 @@ public enum Limit {
                     case WHEN_IDLE, UNLOAD_IDLE -> SpokenTime.of(number(text));
                     case ON_BATTERY -> number(text) == 1 ? "pause" : "run";
                     case HOURS -> Schedule.parse(text).toString();
-                    case KEEP_AWAKE -> number(text) == 1 ? "yes" : "no";
+                    case KEEP_AWAKE, AUTO_UPGRADE -> number(text) == 1 ? "yes" : "no";
                     case GPU_CARDS -> String.join(", ", cards(text));
                     case GPU ->
                             gpuOffload(text).equals(GpuOffload.OFF)
@@ -160,8 +168,8 @@ public enum Limit {
     }
 
     /**
-     * The value in bytes, bytes per second, milliseconds or threads; 1 to pause on battery, or to
-     * keep awake.
+     * The value in bytes, bytes per second, milliseconds or threads; 1 to pause on battery, and for
+     * yes.
      */
     long number(String text) {
         return switch (this) {
@@ -171,7 +179,7 @@ public enum Limit {
             case UPLOAD -> uploadRate(text);
             case WHEN_IDLE, UNLOAD_IDLE -> Durations.parse(text.strip(), true).toMillis();
             case ON_BATTERY -> pausesOnBattery(text) ? 1 : 0;
-            case KEEP_AWAKE ->
+            case KEEP_AWAKE, AUTO_UPGRADE ->
                     SettingParser.parseBoolean(text)
                                     .orElseThrow(() ->
                                             new IllegalArgumentException(

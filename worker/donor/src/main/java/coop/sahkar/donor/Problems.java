@@ -25,6 +25,8 @@ public final class Problems {
         SENSORS,
         /** The machine cannot be kept awake. */
         SLEEP,
+        /** An automatic upgrade is impossible, or has failed. */
+        UPGRADE,
         /**
          * The public record was rewritten. It is shown apart from the last problem, until the donor
          * accepts the new history.

@@ -1,5 +1,6 @@
 package coop.sahkar.donor;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -36,6 +37,9 @@ public final class Supervisor implements AutoCloseable {
 
     /** A crash loses at most this much of the counts. */
     private static final long SAVE_MILLIS = 5 * 60_000;
+
+    /** The pause that is announced for an upgrade, so that the pool waits for this worker. */
+    private static final long UPGRADE_SECONDS = 120;
 
     private static final String HANDING_OVER = "Handing over its sessions before its hours end";
 
@@ -111,6 +115,7 @@ public final class Supervisor implements AutoCloseable {
     private final Time time;
     private final Supplier<ZoneId> zone;
     private final Sleep sleep;
+    private final AutoUpgrade upgrade;
     private final Consumer<String> output;
     private Controls controls;
     private Contribution given;
@@ -143,6 +148,7 @@ public final class Supervisor implements AutoCloseable {
             Worker worker,
             Sensors sensors,
             Sleep sleep,
+            AutoUpgrade upgrade,
             Problems problems,
             Time time,
             Supplier<ZoneId> zone,
@@ -155,6 +161,7 @@ public final class Supervisor implements AutoCloseable {
         this.time = time;
         this.zone = zone;
         this.sleep = sleep;
+        this.upgrade = upgrade;
         this.output = output;
         this.given = readContribution();
         this.status = new Status("Starting", given, controls);
@@ -181,6 +188,7 @@ public final class Supervisor implements AutoCloseable {
     public synchronized void start() throws WorkerException, InterruptedException {
         apply(false);
         publish();
+        upgrade.onStarted();
     }
 
     /** A cheap check whether a {@link #tick} is due, so that an idle worker does little. */
@@ -261,14 +269,21 @@ public final class Supervisor implements AutoCloseable {
     private void apply(boolean restart) throws WorkerException, InterruptedException {
         ZonedDateTime now = time.now().atZone(zone.get());
         count(now);
-        String reason =
-                conditions
-                        .pauseReason(now, time.monotonicMillis(), given.trafficBytes())
-                        .orElse("");
+        boolean upgrading =
+                upgrade.tick(
+                        new Release(worker.notice().getSoftware()),
+                        controls.number(Limit.AUTO_UPGRADE).orElse(0) == 1,
+                        isIdle());
+        Optional<String> pause =
+                conditions.pauseReason(now, time.monotonicMillis(), given.trafficBytes());
+        String reason = pause.orElse(upgrading ? "Paused for an upgrade" : "");
         if (running && (restart || !reason.isEmpty() || wereHoursExtended(now))) {
             running = false;
             handoverUntil = null;
-            worker.announcePause(conditions.secondsUntilResume(now));
+            worker.announcePause(
+                    upgrading && pause.isEmpty()
+                            ? UPGRADE_SECONDS
+                            : conditions.secondsUntilResume(now));
             worker.stop();
             count(now);
             saveContribution();
@@ -278,6 +293,9 @@ public final class Supervisor implements AutoCloseable {
         if (!reason.equals(pauseReason)) {
             pauseReason = reason;
             output.accept(reason.isEmpty() ? "Resuming" : reason);
+        }
+        if (upgrading) {
+            upgrade.onStopped();
         }
         if (!running && !released && reason.isEmpty() && time.monotonicMillis() >= retryAtMillis) {
             problems.resolve(Problems.Kind.GPU);
@@ -290,6 +308,12 @@ public final class Supervisor implements AutoCloseable {
             worker.announceTerms(conditions.terms(now));
             beginHandoverIfDue(now);
         }
+    }
+
+    /** A restart loses cached chats, which at full size take hours to compute again. */
+    private boolean isIdle() {
+        return !running
+                || (worker.handoverSeconds() == 0 && conditions.isIdle(time.monotonicMillis()));
     }
 
     /**

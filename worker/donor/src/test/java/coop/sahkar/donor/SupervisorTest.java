@@ -2,10 +2,12 @@ package coop.sahkar.donor;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.worker.agent.config.WorkerException;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
@@ -37,6 +39,7 @@ class SupervisorTest {
     private final Problems problems = new Problems(time::now, lines::add);
     private final FakeWorker worker = new FakeWorker();
     private final FakeMachine machine = new FakeMachine();
+    private final FakeInstaller installer = new FakeInstaller();
     private Supervisor supervisor;
 
     private static final class FakeWorker implements Supervisor.Worker {
@@ -128,6 +131,48 @@ class SupervisorTest {
         }
     }
 
+    private static final class FakeInstaller implements AutoUpgrade.Installer {
+        final List<String> calls = new ArrayList<>();
+        Optional<String> obstacle = Optional.empty();
+        Optional<Release> downloaded = Optional.of(new Release("1.1.0"));
+        Optional<Release> rolledBack = Optional.empty();
+
+        @Override
+        public Optional<String> obstacle() {
+            return obstacle;
+        }
+
+        @Override
+        public Process download() throws IOException {
+            return run("download");
+        }
+
+        @Override
+        public Optional<Release> downloaded() {
+            return downloaded;
+        }
+
+        @Override
+        public Process switchRelease() throws IOException {
+            return run("switch");
+        }
+
+        @Override
+        public void confirmStart() {
+            calls.add("confirm");
+        }
+
+        @Override
+        public Optional<Release> rolledBack() {
+            return rolledBack;
+        }
+
+        private Process run(String step) throws IOException {
+            calls.add(step);
+            return new ProcessBuilder("true").start().onExit().join();
+        }
+    }
+
     private final class FakeMachine implements Sensors, Supervisor.Sleep {
         ZoneId zone = ZoneOffset.UTC;
         boolean awake;
@@ -173,6 +218,8 @@ class SupervisorTest {
                         worker,
                         machine,
                         machine,
+                        new AutoUpgrade(
+                                new Release("1.0.0"), installer, problems, time, lines::add),
                         problems,
                         time,
                         () -> machine.zone,
@@ -492,5 +539,67 @@ class SupervisorTest {
         set(Limit.WHEN_IDLE, "1m");
         assertThat(after(SAMPLE)).isEqualTo("Serving");
         assertThat(lines).filteredOn(line -> line.contains("GPU's load cannot be read")).hasSize(1);
+    }
+
+    private void offer(String release) throws InterruptedException {
+        worker.notice = PoolNotice.newBuilder().setSoftware(release).build();
+        supervisor.tick();
+        supervisor.tick();
+    }
+
+    @Test
+    void aNewerReleaseIsAnnouncedOnceAndInstalledOnlyAfterOptingIn() throws Exception {
+        offer("0.9.0");
+        assertThat(lines).isEmpty();
+        offer("1.1.0");
+        assertThat(lines).singleElement().asString().contains("The pool runs Sahkar 1.1.0");
+        assertThat(installer.calls).containsExactly("confirm");
+    }
+
+    @Test
+    void anUpgradeWaitsForCachedChatsAndAQuietPeriod() throws Exception {
+        set(Limit.AUTO_UPGRADE, "yes");
+        worker.handoverSeconds = 600;
+        offer("1.1.0");
+        assertThat(installer.calls).containsExactly("confirm", "download");
+        worker.handoverSeconds = 0;
+        worker.tokens = 1;
+        supervisor.tick();
+        assertThat(worker.runningWith).isNotNull();
+
+        time.advance(Duration.ofMillis(Conditions.IDLE_MILLIS));
+        worker.onStop = () -> installer.calls.add("stop");
+        offer("1.1.0");
+        assertThat(installer.calls).containsExactly("confirm", "download", "stop", "switch");
+        assertThat(worker.resumesInSeconds).isPositive();
+
+        time.advance(Duration.ofMillis(AutoUpgrade.MAX_SWITCH_MILLIS));
+        supervisor.tick();
+        assertThat(worker.runningWith).as("resumed, since nothing restarted it").isNotNull();
+    }
+
+    @Test
+    void aDownloadThatIsNotNewerIsRetriedLater() throws Exception {
+        set(Limit.AUTO_UPGRADE, "yes");
+        installer.downloaded = Optional.of(new Release("0.9.0"));
+        offer("1.1.0");
+        offer("1.1.0");
+        assertThat(problems.current().get(Problems.Kind.UPGRADE)).contains("tries again later");
+        time.advance(Duration.ofMillis(AutoUpgrade.RETRIES.firstMillis()));
+        supervisor.tick();
+        assertThat(installer.calls).containsExactly("confirm", "download", "download");
+    }
+
+    @Test
+    void anUnsignedOrRolledBackReleaseIsNotDownloaded() throws Exception {
+        installer.obstacle = Optional.of("the pool has no TLS");
+        set(Limit.AUTO_UPGRADE, "yes");
+        offer("1.1.0");
+        assertThat(problems.current().get(Problems.Kind.UPGRADE)).contains("no TLS");
+        installer.obstacle = Optional.empty();
+        installer.rolledBack = Optional.of(new Release("1.1.0"));
+        offer("1.1.0");
+        assertThat(problems.current().get(Problems.Kind.UPGRADE)).contains("rolled back");
+        assertThat(installer.calls).containsExactly("confirm");
     }
 }

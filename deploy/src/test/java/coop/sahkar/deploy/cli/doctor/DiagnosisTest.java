@@ -256,6 +256,23 @@ class DiagnosisTest {
     }
 
     @Test
+    void anOlderWorkersMissingFeaturesAreNamed() {
+        pool.setSoftware("1.1.0");
+        change(
+                "there",
+                worker ->
+                        worker.addMissingCapabilities("encoders")
+                                .getHelloBuilder()
+                                .setSoftware("1.1.0"));
+        assertThat(findings()).noneMatch(found -> found.type() == FindingType.WORKER_FEATURES);
+
+        change("there", worker -> worker.getHelloBuilder().setSoftware("0.1.0"));
+        assertThat(findings())
+                .map(Finding::message)
+                .contains("1 worker runs sahkar 0.1.0, without support for: encoder models");
+    }
+
+    @Test
     void findingsCarryStructuredValuesWithTheMessage() {
         freeBytes = GIB;
         assertThat(findings().getFirst().fields())

@@ -59,16 +59,22 @@ public record DonorInstallation(Path home) {
 
     /** Runs the installed copy of the pool's installer on this terminal; returns its exit code. */
     public int runInstaller(List<String> arguments) throws InterruptedException {
-        Path script = home.resolve("bin/install.sh");
-        List<String> command = new ArrayList<>(List.of("sh", script.toString()));
-        command.addAll(arguments);
         try {
-            int exitCode = new ProcessBuilder(command).inheritIO().start().waitFor();
+            int exitCode = installer(arguments).start().waitFor();
             return exitCode == ExitCode.OK ? ExitCode.OK : ExitCode.FAILED;
         } catch (IOException e) {
             throw new CommandFailure(
-                    ExitCode.FAILED, "%s cannot be run (%s).".formatted(script, e.getMessage()), e);
+                    ExitCode.FAILED,
+                    "The installer cannot be run (%s).".formatted(e.getMessage()),
+                    e);
         }
+    }
+
+    ProcessBuilder installer(List<String> arguments) {
+        List<String> command =
+                new ArrayList<>(List.of("sh", home.resolve("bin/install.sh").toString()));
+        command.addAll(arguments);
+        return new ProcessBuilder(command).inheritIO();
     }
 
     /** The error for a copy that a pool's installer did not install. */

@@ -1,6 +1,8 @@
 package coop.sahkar.donor.page;
 
 import coop.sahkar.base.PoolStyle;
+import coop.sahkar.base.Release;
+import coop.sahkar.donor.AutoUpgrade;
 import coop.sahkar.donor.Contribution;
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Limit;
@@ -164,7 +166,10 @@ final class PageHtml {
                         : notice.getOutage();
         return paragraph("", notice.getPoolName().isEmpty() ? "" : "Pool: " + notice.getPoolName())
                 + paragraph("", status.layers().isEmpty() ? "" : "Model: " + status.layers())
-                + paragraph(notice.getOutage().isEmpty() ? "" : "error", warning);
+                + paragraph(notice.getOutage().isEmpty() ? "" : "error", warning)
+                + paragraph(
+                        "",
+                        AutoUpgrade.notice(new Release(notice.getSoftware()), Release.current()));
     }
 
     private static String paragraph(String style, String text) {

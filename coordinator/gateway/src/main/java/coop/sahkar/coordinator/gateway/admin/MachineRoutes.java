@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.base.Release;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
@@ -83,6 +84,7 @@ public final class MachineRoutes implements AutoCloseable {
             Map<String, Object> fields = new LinkedHashMap<>();
             fields.put("object", "list");
             fields.put("data", tools.diagnose());
+            fields.put("software", Release.current().name());
             fields.put("now", time.unixMillis() / 1_000);
             return Json.response(200, fields);
         } catch (InterruptedException e) {

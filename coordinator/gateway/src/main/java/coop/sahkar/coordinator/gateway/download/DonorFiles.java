@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.download;
 
 import coop.sahkar.base.LlamaArchive;
+import coop.sahkar.base.Release;
 import java.io.IOException;
 import java.nio.file.FileVisitOption;
 import java.nio.file.Files;
@@ -17,14 +18,21 @@ public final class DonorFiles {
     public static final String JAR_LIST = "lib/donor-jars.txt";
 
     private static final Pattern SCRIPTS_AND_LICENCES =
-            Pattern.compile("LICENSE|NOTICE|bin/[^/]+|" + Pattern.quote(LlamaArchive.LIST));
+            Pattern.compile(
+                    "LICENSE|NOTICE|bin/[^/]+|"
+                            + Pattern.quote(LlamaArchive.LIST)
+                            + "|"
+                            + Pattern.quote(Release.FILE));
 
     /** The subfolder of a platform's llama.cpp that holds its GPU backends. */
     private static final String GPU_BACKENDS = "/cards/";
 
     private DonorFiles() {}
 
-    /** The launcher, the jars, the licences and the list of llama.cpp's archives. */
+    /**
+     * The launcher, the jars, the licences, the release's name and the list of llama.cpp's
+     * archives.
+     */
     public static SortedMap<String, Path> program(Path distribution) throws IOException {
         SortedMap<String, Path> files =
                 list(distribution, "", 2, SCRIPTS_AND_LICENCES.asMatchPredicate());

@@ -61,6 +61,12 @@ parse_options() {
             --download-java) download_java=yes ;;
             # For 'sahkar upgrade' and 'sahkar uninstall', which run the installed copy of this script.
             --upgrade | --apply-upgrade | --uninstall) action=${1#--} ;;
+            # For a worker that upgrades itself: only download, given its data folder; then switch, given its command line.
+            --unattended=*) unattended=${1#*=} ;;
+            --switch | --switch-service)
+                action=${1#--}
+                return
+                ;;
             --delete-data) delete_data=yes ;;
             --keep-data) delete_data=no ;;
             sahkar-join-*) token=$1 ;;
@@ -202,6 +208,7 @@ download_signed() {
 }
 
 warn_unverified() {
+    [ -z "$unattended" ] || die "An automatic upgrade needs a signature. $1"
     [ -n "$warned" ] || say "$1"
     warned=yes
 }
@@ -333,18 +340,22 @@ install_llama() {
 
 point_current_to() { ln -sfn "$1" "$root/current"; }
 
-activate() {
-    previous=$(readlink "$root/current" || true)
+keep_version() {
     mkdir -p "$root/versions"
     folder=versions/$version-$(sha256_of "$new/archives" | cut -c 1-8)
     if [ -e "$root/$folder" ]; then folder=$folder-$$; fi
     mv "$new" "$root/$folder"
+}
+
+activate() {
+    previous=$(readlink "$root/current" || true)
+    keep_version
     point_current_to "$folder"
 }
 
 # A worker in a terminal may still use any of them.
 remove_old_versions() {
-    if worker_is_running && ! service_is_active; then return; fi
+    if [ -z "$worker" ] && worker_is_running && ! service_is_active; then return; fi
     for old in "$root"/versions/*; do
         if [ "$old" != "$root/$folder" ] && [ "$old" != "$root/$previous" ]; then rm -rf "$old"; fi
     done
@@ -381,20 +392,42 @@ service_restart() {
     if is_mac; then launchctl kickstart -k "gui/$(id -u)/coop.sahkar.worker"; else systemd_control restart sahkar-worker; fi
 }
 
-restart_service() { # fails unless the worker keeps running
-    say "Restarting the worker; it hands over its running requests first ..."
-    service_restart || return 1
+# A process that nobody has waited for yet is a zombie.
+is_alive() { kill -0 "$1" 2>/dev/null && ! grep -qs '^State:.Z' "/proc/$1/status"; }
+
+restart_worker() { # the service, or else process $worker with the command line in the arguments
+    if [ -z "$worker" ]; then
+        service_restart
+        return
+    fi
+    kill "$worker" 2>/dev/null || true
     waited=0
-    while [ $((waited += 1)) -le $service_check_seconds ]; do
+    while is_alive "$worker"; do
+        [ $((waited += 1)) -le $max_restart_seconds ] || kill -9 "$worker"
         sleep 1
-        service_is_active || return 1
+    done
+    (restore_locale && exec nohup "$launcher" "$@" </dev/null) &
+    worker=$!
+}
+
+# Fails unless the worker keeps running. After an automatic upgrade, it must also delete the file 'starting'.
+restart_and_watch() {
+    say "Restarting the worker; it hands over its running requests first ..."
+    restart_worker "$@" || return 1
+    waited=0
+    while [ $((waited += 1)) -le $service_check_seconds ] || [ -f "$root/starting" ]; do
+        sleep 1
+        [ $waited -le $max_restart_seconds ] || return 1
+        if [ -z "$worker" ]; then service_is_active; else is_alive "$worker"; fi || return 1
     done
 }
 
-restart_service_or_roll_back() {
-    if restart_service; then return; fi
+restart_or_roll_back() {
+    if restart_and_watch "$@"; then return; fi
     point_current_to "$previous"
-    service_restart || true
+    rm -f "$root/starting"
+    echo "$version" >"$root/rolled-back"
+    restart_worker "$@" || true
     rm -rf "${root:?}/$folder"
     die "The worker did not stay up with Sahkar $version, so the previous version was restored. 'sahkar service show worker' has the log."
 }
@@ -503,7 +536,7 @@ install() {
     outcome="The installation did not finish."
     link_command
     if [ -n "$previous" ] && service_is_active; then
-        restart_service_or_roll_back
+        restart_or_roll_back
         start=no-start
     fi
     remove_old_versions
@@ -521,7 +554,7 @@ upgrade() {
     script=$(cat "$stage/install.sh")
     remove_stage
     restore_locale
-    exec sh -c "$script" sh --apply-upgrade
+    exec sh -c "$script" sh --apply-upgrade ${unattended:+"--unattended=$unattended"}
 }
 
 apply_upgrade() {
@@ -541,12 +574,42 @@ apply_upgrade() {
     fi
     stage_version
     install_llama "$new"
+    if [ -n "$unattended" ]; then
+        keep_version
+        ln -sfn "$folder" "$root/next"
+        return
+    fi
     activate
     if service_is_active; then
-        restart_service_or_roll_back
+        restart_or_roll_back
     elif worker_is_running; then
         say "The running worker keeps the previous version until you restart it."
     fi
+    remove_old_versions
+    say "Upgraded to Sahkar $version."
+}
+
+# Makes the downloaded version current. A service's restart would kill this script too, so it first leaves the service.
+switch_version() {
+    if [ "$action" = switch ]; then
+        if ! service_is_active; then
+            worker=$PPID
+        elif is_mac; then
+            set -m # launchd kills the agent's process group
+            sh "$0" --switch-service &
+            return
+        else
+            set -- --quiet --collect --unit=sahkar-upgrade "--setenv=HOME=$HOME" sh "$0" --switch-service
+            if [ "$(id -u)" = 0 ]; then exec systemd-run "$@"; else exec systemd-run --user "$@"; fi
+        fi
+    fi
+    version=$(cat "$root/next/lib/release.txt")
+    previous=$(readlink "$root/current")
+    folder=$(readlink "$root/next")
+    rm "$root/next"
+    : >"$root/starting"
+    point_current_to "$folder"
+    restart_or_roll_back "$@"
     remove_old_versions
     say "Upgraded to Sahkar $version."
 }
@@ -586,10 +649,12 @@ main() {
     max_attempts=100
     min_free_bytes=2000000
     service_check_seconds=8 # shorter than the service's RestartSec
+    max_restart_seconds=600
 
     token=${SAHKAR_JOIN:-}
     unset SAHKAR_JOIN
     action=install start='' settings='' download_java='' delete_data='' ca_file='' created_worker_data='' warned=''
+    unattended='' worker=''
     outcome="Nothing was installed."
     parse_options "$@"
 
@@ -602,7 +667,7 @@ main() {
     agent=$HOME/Library/LaunchAgents/coop.sahkar.worker.plist
     launcher=$root/current/bin/sahkar
     link=$HOME/.local/bin/sahkar
-    data=${XDG_DATA_HOME:-$HOME/.local/share}/sahkar
+    data=${unattended:-${XDG_DATA_HOME:-$HOME/.local/share}/sahkar}
     config=${XDG_CONFIG_HOME:-$HOME/.config}/sahkar/config.properties
     if [ "$action" != install ] && ! [ -d "$root/current" ]; then
         die "Sahkar is not installed in $root. Run this as the user who installed it."
@@ -611,6 +676,10 @@ main() {
         install) install ;;
         upgrade) upgrade ;;
         apply-upgrade) apply_upgrade ;;
+        switch | switch-service)
+            shift
+            switch_version "$@"
+            ;;
         uninstall) uninstall ;;
     esac
 }

@@ -126,6 +126,7 @@ function machineFindings(response) {
 /** @param {{ pool: Pool }} props */
 export function Findings({ pool }) {
   const response = useFetch("v1/findings", POLL_MILLIS);
+  const software = response.value?.software;
   const localFindings = useMemo(
     () => machineFindings(response.value),
     [response.value, getLanguage()],
@@ -153,5 +154,6 @@ export function Findings({ pool }) {
     ),
     h("p", { class: "muted" }, t("findingsMore")),
     h(Copyable, { text: "sahkar doctor" }),
+    software && h("p", { class: "muted" }, t("release", { version: bidiIsolate(software) })),
   );
 }

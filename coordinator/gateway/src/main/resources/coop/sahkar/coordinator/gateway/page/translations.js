@@ -1214,6 +1214,7 @@ export const TEXTS = {
     "To run the same checks on a worker’s machine, type this there:",
     "मेमोरी देने वाली किसी मशीन को इतनी ही बारीकी से देखने के लिए वहाँ यह टाइप करें:",
   ],
+  release: ["This coordinator runs Sahkar {version}.", "इस समन्वयक पर Sahkar {version} चलता है।"],
   clockSkew: [
     "The coordinator’s clock and this computer’s are {time} apart; one of them is wrong.",
     "समन्वयक और इस कंप्यूटर की घड़ियों में {time} का अंतर है; एक गलत है।",
@@ -1306,6 +1307,11 @@ export const TEXTS = {
   remedy_coordinator_version: ["", "दोनों पर नया संस्करण लगाएँ, एक के बाद एक"],
   finding_worker_version: ["", "वर्कर: {workers} पर sahkar {version} चलता है, और यहाँ {own_version}।"],
   remedy_worker_version: ["", "उन पर नया संस्करण लगाएँ, एक के बाद एक"],
+  finding_worker_features: [
+    "",
+    "वर्कर: {workers} पर sahkar {version} चलता है, जिसमें ये सुविधाएँ नहीं हैं: {features}।",
+  ],
+  remedy_worker_features: ["", "उन मशीनों पर sahkar upgrade चलाएँ; sahkar workers उनके नाम बताता है"],
   finding_record_incomplete: [
     "",
     "समन्वयक {coordinator} के पास सार्वजनिक रिकॉर्ड के {segments} में से {missing} खंड नहीं हैं।",

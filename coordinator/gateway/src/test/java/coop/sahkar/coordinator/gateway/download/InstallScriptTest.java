@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpsConfigurator;
 import com.sun.net.httpserver.HttpsServer;
+import coop.sahkar.base.Release;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.proto.tls.CertificateAuthority;
@@ -281,6 +282,40 @@ class InstallScriptTest {
     }
 
     @Test
+    void anAutomaticUpgradeLeavesTheServiceAndRollsBackAWorkerThatHangs() throws Exception {
+        install(" --no-start");
+        writeScript(
+                folder.resolve("tools/systemctl"),
+                "launcher=~/.local/lib/sahkar/current/bin/sahkar; case $* in *cat*) echo \"ExecStart=$launcher\" ;; *restart*) \"$launcher\" restarted ;; esac");
+        writeScript(
+                folder.resolve("tools/systemd-run"),
+                "echo own unit; while [ \"$1\" != sh ]; do shift; done; exec \"$@\"");
+        release("echo \"second $*\"");
+        assertThat(installed("--upgrade --unattended=data").exitCode()).isZero();
+        assertThat(sh("~/.local/bin/sahkar version").output()).isEqualTo("first version\n");
+        assertThat(installed("--switch worker").output())
+                .containsSubsequence(
+                        "own unit", "second restarted", "first restarted", "was restored");
+        assertThat(home().resolve(".local/lib/sahkar/rolled-back")).hasContent("1.0");
+
+        release("rm -f ~/.local/lib/sahkar/starting; echo \"third $*\"");
+        installed("--upgrade --unattended=data");
+        assertThat(installed("--switch worker").output())
+                .containsSubsequence("third restarted", "Upgraded");
+    }
+
+    @Test
+    void anAutomaticUpgradeRefusesAPoolThatCannotSign() throws Exception {
+        install(" --no-start");
+        fault = Fault.UNSIGNED;
+        Files.writeString(
+                home().resolve(".local/lib/sahkar/current/bin/install.sh"),
+                new InstallScripts(scripts.baseUrl(), "").sh());
+        assertThat(installed("--upgrade --unattended=data").output())
+                .contains("needs a signature", "was not changed");
+    }
+
+    @Test
     void theScriptMatchesNamesInTheCLocaleAndTheWorkerGetsTheUsersOwn() throws Exception {
         release("echo \"$1 in $LC_ALL\"");
 
@@ -361,6 +396,7 @@ class InstallScriptTest {
         writeScript(bin.resolve("find-java.sh"), "find_java_home() { :; }");
         Files.createDirectory(distribution.resolve("lib"));
         Files.createFile(distribution.resolve(DonorFiles.JAR_LIST));
+        Files.writeString(distribution.resolve(Release.FILE), "1.0");
         releases.add(
                 new Archives(
                         new DownloadSource(

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.Release;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.PoolCapacity;
@@ -122,7 +123,7 @@ public final class StatusReport {
                         .toList());
     }
 
-    /** Describes excluded workers, failed shards and missing draft models. */
+    /** Describes excluded and outdated workers, failed shards and missing draft models. */
     static List<String> workerProblems(PoolStatus status) {
         List<String> problems = new ArrayList<>();
         for (WorkerStatus worker : status.getWorkersList()) {
@@ -150,6 +151,14 @@ public final class StatusReport {
                                             modelName(shard.getModelId()),
                                             NetworkErrors.rewrite(shard.getProjectorProblem())));
                 }
+            }
+        }
+        for (WorkerStatus worker : status.getWorkersList()) {
+            Release release = new Release(worker.getHello().getSoftware());
+            if (worker.getPresent() && new Release(status.getSoftware()).isNewerThan(release)) {
+                problems.add(
+                        "%s runs the older sahkar %s; upgrade it"
+                                .formatted(worker.getHello().getWorkerId(), release));
             }
         }
         return problems;

@@ -1,11 +1,15 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.Release;
 import coop.sahkar.deploy.cli.admin.StatusReport;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.proto.Capabilities;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -21,6 +25,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -202,40 +207,68 @@ public final class Diagnosis {
 
     private void checkCoordinatorVersion(PoolStatus pool) {
         if (!pool.getSoftware().equals(snapshot.software())) {
-            add(
-                    Urgency.LATER,
-                    FindingType.COORDINATOR_VERSION,
-                    Map.of(
-                            "coordinator",
-                            pool.getCoordinatorId(),
-                            "version",
-                            pool.getSoftware(),
-                            "own_version",
-                            snapshot.software()));
+            FindingType type = FindingType.COORDINATOR_VERSION;
+            boolean outdated =
+                    new Release(pool.getSoftware()).isNewerThan(new Release(snapshot.software()));
+            findings.add(
+                    Finding.of(
+                            Urgency.LATER,
+                            type,
+                            outdated ? Advice.UPGRADE.text() : type.remedy(),
+                            Map.of(
+                                    "coordinator",
+                                    pool.getCoordinatorId(),
+                                    "version",
+                                    pool.getSoftware(),
+                                    "own_version",
+                                    snapshot.software())));
         }
     }
 
     private void checkWorkerVersions(PoolStatus pool) {
-        SortedMap<String, Integer> countByVersion = new TreeMap<>();
-        for (WorkerStatus worker : pool.getWorkersList()) {
-            String software = worker.getHello().getSoftware();
-            if (worker.getPresent()
-                    && !software.isEmpty()
-                    && !software.equals(snapshot.software())) {
-                countByVersion.merge(software, 1, Integer::sum);
-            }
+        pool.getWorkersList().stream()
+                .filter(WorkerStatus::getPresent)
+                .collect(
+                        Collectors.groupingBy(
+                                worker -> worker.getHello().getSoftware(),
+                                TreeMap::new,
+                                Collectors.toList()))
+                .forEach((version, workers) -> checkWorkerVersion(pool, version, workers));
+    }
+
+    private void checkWorkerVersion(PoolStatus pool, String version, List<WorkerStatus> workers) {
+        if (!version.isEmpty() && !version.equals(snapshot.software())) {
+            add(
+                    Urgency.LATER,
+                    FindingType.WORKER_VERSION,
+                    Map.of(
+                            "workers",
+                            workers.size(),
+                            "version",
+                            version,
+                            "own_version",
+                            snapshot.software()));
         }
-        countByVersion.forEach((version, workers) ->
-                add(
-                        Urgency.LATER,
-                        FindingType.WORKER_VERSION,
-                        Map.of(
-                                "workers",
-                                workers,
-                                "version",
-                                version,
-                                "own_version",
-                                snapshot.software())));
+        List<String> missing =
+                workers.stream()
+                        .flatMap(worker -> worker.getMissingCapabilitiesList().stream())
+                        .toList();
+        String features =
+                Capabilities.named(missing).stream()
+                        .map(Capability::description)
+                        .collect(Collectors.joining(", "));
+        if (!features.isEmpty()
+                && new Release(pool.getSoftware()).isNewerThan(new Release(version))) {
+            int affected =
+                    (int)
+                            workers.stream()
+                                    .filter(worker -> worker.getMissingCapabilitiesCount() > 0)
+                                    .count();
+            add(
+                    Urgency.LATER,
+                    FindingType.WORKER_FEATURES,
+                    Map.of("workers", affected, "version", version, "features", features));
+        }
     }
 
     /**

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.doctor;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
@@ -19,7 +20,6 @@ import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.donor.Problems;
 import coop.sahkar.donor.WorkerState;
 import coop.sahkar.proto.tls.Transport;
@@ -105,6 +105,7 @@ public final class DoctorCommand extends Subcommand {
                         .toList();
         List<String> lines = new ArrayList<>(List.of(text(findings)));
         outside.ifPresent(check -> lines.addAll(check.notes()));
+        lines.add("This is sahkar %s.".formatted(snapshot.software()));
         output.print(
                 out(),
                 () -> findings.stream().map(Finding::fields).toList(),
@@ -266,7 +267,7 @@ public final class DoctorCommand extends Subcommand {
         return HealthSnapshot.collect(
                 data,
                 backups == null ? data.resolve("backups") : backups,
-                VersionCommand.software(),
+                Release.current().name(),
                 connectionError,
                 status,
                 status.isEmpty() ? Map.of() : peerStatuses(status.get()),

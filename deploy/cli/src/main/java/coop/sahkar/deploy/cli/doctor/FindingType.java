@@ -77,6 +77,9 @@ public enum FindingType {
     WORKER_VERSION(
             "{workers} sahkar {version}, and this is {own_version}",
             "install the newer version there, one node at a time"),
+    WORKER_FEATURES(
+            "{workers} sahkar {version}, without support for: {features}",
+            "sahkar upgrade, on those machines; sahkar workers names them"),
     RECORD_INCOMPLETE(
             "Coordinator {coordinator} lacks {missing} of the public record's {segments} segments",
             "keep the other coordinators running while it fetches them; if none has them, copy the files that its log names from a restored backup"),

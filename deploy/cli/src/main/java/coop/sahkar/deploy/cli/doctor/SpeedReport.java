@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.doctor;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.base.process.SahkarHome;
-import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.host.SpeedProbe;
@@ -41,7 +41,7 @@ final class SpeedReport {
                 output.accept(
                         "  sahkar %s, llama.cpp %s, %s %s, %s of RAM"
                                 .formatted(
-                                        VersionCommand.software(),
+                                        Release.current().name(),
                                         library.release(),
                                         System.getProperty("os.name"),
                                         System.getProperty("os.arch"),

@@ -42,6 +42,7 @@ public enum Advice {
     ENCRYPT(
             "Create a co-operative ('sahkar coordinator init'), join one (--join FILE)",
             "Join a co-operative (--join FILE)"),
+    UPGRADE("install that release here too; docs/upgrade.md has the order", "sahkar upgrade"),
     SERVICE_COMMANDS("'worker' or 'coordinator'", "'worker'");
 
     private final String full;

@@ -19,7 +19,9 @@ import picocli.CommandLine.Option;
         description = {
             "Install the version of Sahkar that the pool runs.",
             "",
-            "For a copy from a pool's installer, which never upgrades by itself. The new version is downloaded from that pool, verified with the pool's own CA, and tried before it replaces the current one. A service is restarted, and the previous version is restored if the worker does not stay up.",
+            "For a copy from a pool's installer. The new version is downloaded from that pool, verified with the pool's own CA, and tried before it replaces the current one. A service is restarted, and the previous version is restored if the worker does not stay up.",
+            "",
+            "After 'sahkar limits --auto-upgrade yes', the worker does this by itself when it is idle.",
             ""
         },
         footer = {"", "Example:", "  sahkar upgrade"})

@@ -11,6 +11,7 @@ import ch.qos.logback.core.rolling.RollingPolicyBase;
 import ch.qos.logback.core.rolling.RolloverFailure;
 import ch.qos.logback.core.rolling.SizeBasedTriggeringPolicy;
 import ch.qos.logback.core.util.FileSize;
+import coop.sahkar.base.Release;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -98,7 +99,7 @@ public final class Logging {
             context.getLogger(SAHKAR_LOGGER).setLevel(Level.INFO);
         }
         context.getLogger(Logger.ROOT_LOGGER_NAME).addAppender(fileAppender(context, folder, name));
-        context.getLogger(SAHKAR_LOGGER).info("{} of {} starts", name, VersionCommand.software());
+        context.getLogger(SAHKAR_LOGGER).info("{} of {} starts", name, Release.current().name());
     }
 
     /**

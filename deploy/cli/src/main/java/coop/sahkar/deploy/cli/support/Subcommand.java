@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.support;
 
 import java.io.PrintWriter;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -42,6 +43,11 @@ public abstract class Subcommand implements Callable<Integer> {
     /** Whether {@code -v} was given. */
     protected boolean isVerbose() {
         return verbosity > 0;
+    }
+
+    /** The whole command line, as it was typed. */
+    protected List<String> arguments() {
+        return spec.commandLine().getParseResult().originalArgs();
     }
 
     /** The stream for results (stdout). */

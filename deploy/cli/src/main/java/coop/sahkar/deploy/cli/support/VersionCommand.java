@@ -1,9 +1,9 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.proto.Limits;
 import java.util.List;
-import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.IVersionProvider;
 import picocli.CommandLine.Mixin;
@@ -23,7 +23,9 @@ public final class VersionCommand extends Subcommand {
                 () ->
                         Json.object(
                                 "sahkar",
-                                software(),
+                                Release.current().version(),
+                                "build",
+                                Release.current().buildId(),
                                 "protocol",
                                 Limits.PROTOCOL_VERSION,
                                 "java",
@@ -34,7 +36,7 @@ public final class VersionCommand extends Subcommand {
 
     private static List<String> lines() {
         return List.of(
-                "sahkar " + software(),
+                "sahkar " + Release.current(),
                 "protocol " + Limits.PROTOCOL_VERSION,
                 "java %s on %s %s"
                         .formatted(
@@ -49,11 +51,5 @@ public final class VersionCommand extends Subcommand {
         public String[] getVersion() {
             return lines().toArray(String[]::new);
         }
-    }
-
-    /** The version from this jar's manifest. */
-    public static String software() {
-        return Optional.ofNullable(VersionCommand.class.getPackage().getImplementationVersion())
-                .orElse("unpackaged");
     }
 }

@@ -150,6 +150,15 @@ final class LimitOptions {
     private @Nullable String unloadIdle;
 
     @Option(
+            names = "--auto-upgrade",
+            paramLabel = "YES|NO",
+            converter = AutoUpgrade.class,
+            description = {
+                "Whether a worker from a pool's installer installs the pool's newer releases by itself, when it is idle. Its operators then decide what runs on this machine. Default: no."
+            })
+    private @Nullable String autoUpgrade;
+
+    @Option(
             names = "--name",
             paramLabel = "NAME",
             converter = Name.class,
@@ -167,6 +176,7 @@ final class LimitOptions {
                     case GPU -> gpu;
                     case GPU_CARDS -> gpuCards;
                     case KEEP_AWAKE -> keepAwake;
+                    case AUTO_UPGRADE -> autoUpgrade;
                     case THREADS -> threads;
                     case DISK -> disk;
                     case LOG_DISK -> logDisk;
@@ -318,6 +328,12 @@ final class LimitOptions {
     private static final class KeepAwake extends Checked {
         KeepAwake() {
             super(Limit.KEEP_AWAKE);
+        }
+    }
+
+    private static final class AutoUpgrade extends Checked {
+        AutoUpgrade() {
+            super(Limit.AUTO_UPGRADE);
         }
     }
 }

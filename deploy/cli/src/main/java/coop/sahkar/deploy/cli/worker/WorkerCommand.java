@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
@@ -20,8 +21,8 @@ import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
-import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.donor.AutoUpgrade;
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Limit;
 import coop.sahkar.donor.LocalZone;
@@ -30,6 +31,8 @@ import coop.sahkar.donor.Supervisor;
 import coop.sahkar.donor.SystemSensors;
 import coop.sahkar.donor.SystemSleep;
 import coop.sahkar.donor.WorkerFolder;
+import coop.sahkar.donor.install.DonorInstallation;
+import coop.sahkar.donor.install.ScriptInstaller;
 import coop.sahkar.donor.page.WorkerPage;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
@@ -271,6 +274,7 @@ public final class WorkerCommand extends Subcommand {
                                     worker,
                                     new SystemSensors(),
                                     lifetime.add(new SystemSleep()),
+                                    autoUpgrade(launch, console, time),
                                     console.problems(),
                                     time,
                                     new LocalZone(),
@@ -288,6 +292,18 @@ public final class WorkerCommand extends Subcommand {
         } catch (WorkerException | IOException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
+    }
+
+    private AutoUpgrade autoUpgrade(Launch launch, WorkerConsole console, Time time) {
+        ScriptInstaller installer =
+                new ScriptInstaller(
+                        DonorInstallation.current(),
+                        data.path("worker").resolve("..").normalize(),
+                        arguments(),
+                        launch.encrypted,
+                        StandardStreams.isStderrTerminal());
+        return new AutoUpgrade(
+                Release.current(), installer, console.problems(), time, console::print);
     }
 
     /**
@@ -517,7 +533,7 @@ public final class WorkerCommand extends Subcommand {
                                                         .map(SavedAccount::name)
                                                         .orElse("")
                                                 : owner)
-                                .software(VersionCommand.software());
+                                .software(Release.current().name());
                 applyLimits(options, controls, machine, notes);
                 return options.build();
             } catch (IllegalArgumentException e) {

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.server.coordinator;
 
 import coop.sahkar.base.LlamaArchive;
+import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.base.datafolder.Identity;
@@ -35,7 +36,6 @@ import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
-import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.time.Time;
@@ -563,7 +563,7 @@ public final class CoordinatorRunner {
                         home,
                         javaHome,
                         folder.resolve("downloads"),
-                        VersionCommand.software(),
+                        Release.current().name(),
                         LlamaArchive.mirror(
                                 System.getenv().getOrDefault(LlamaArchive.MIRROR_VARIABLE, "")));
     }
