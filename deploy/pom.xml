@@ -168,23 +168,6 @@
                             </target>
                         </configuration>
                     </execution>
-                    <!-- Lists the jars that a pool's installer installs, and fails if they lack a class. -->
-                    <execution>
-                        <id>donor-jars</id>
-                        <phase>package</phase>
-                        <goals>
-                            <goal>run</goal>
-                        </goals>
-                        <configuration>
-                            <target unless="sahkar.built">
-                                <java classname="coop.sahkar.deploy.packaging.DonorJars" fork="true" failonerror="true"
-                                      jvm="${java.home}/bin/java" classpathref="maven.runtime.classpath">
-                                    <jvmarg line="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"/>
-                                    <arg value="${distribution}"/>
-                                </java>
-                            </target>
-                        </configuration>
-                    </execution>
                     <!-- ./sahkar compares the sources' times with this one. -->
                     <execution>
                         <id>stamp</id>
@@ -233,7 +216,7 @@
                     </execution>
                 </executions>
             </plugin>
-            <!-- After antrun, since plugins run in this order within a phase: clear, folder, donor-jars, archive. -->
+            <!-- After antrun, since plugins run in this order within a phase: clear, folder, archive. -->
             <plugin>
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-assembly-plugin</artifactId>

@@ -57,4 +57,36 @@
             <artifactId>jackson-databind</artifactId>
         </dependency>
     </dependencies>
+
+    <build>
+        <plugins>
+            <plugin>
+                <groupId>org.apache.maven.plugins</groupId>
+                <artifactId>maven-antrun-plugin</artifactId>
+                <version>3.1.0</version>
+                <executions>
+                    <!-- A pool's installer installs this module and its dependencies. The distribution decides their versions. -->
+                    <execution>
+                        <id>donor-jars</id>
+                        <phase>package</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target>
+                                <pathconvert property="jars" refid="maven.runtime.classpath" pathsep="${line.separator}">
+                                    <chainedmapper>
+                                        <flattenmapper/>
+                                        <regexpmapper from="^(.+?)-[0-9].*[.]jar$" to="\1"/>
+                                    </chainedmapper>
+                                </pathconvert>
+                                <echo file="${project.basedir}/target/donor-jars.txt"
+                                      message="${project.artifactId}${line.separator}${jars}${line.separator}"/>
+                            </target>
+                        </configuration>
+                    </execution>
+                </executions>
+            </plugin>
+        </plugins>
+    </build>
 </project>

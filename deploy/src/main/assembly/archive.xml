@@ -4,12 +4,6 @@
         <format>tar.gz</format>
     </formats>
     <includeBaseDirectory>true</includeBaseDirectory>
-    <files>
-        <file>
-            <source>${distribution}/lib/donor-jars.txt</source>
-            <outputDirectory>lib</outputDirectory>
-        </file>
-    </files>
     <componentDescriptors>
         <componentDescriptor>src/main/assembly/contents.xml</componentDescriptor>
     </componentDescriptors>

@@ -1,4 +1,10 @@
 <component xmlns="http://maven.apache.org/ASSEMBLY-COMPONENT/2.2.0">
+    <files>
+        <file>
+            <source>${project.basedir}/cli/target/donor-jars.txt</source>
+            <outputDirectory>lib</outputDirectory>
+        </file>
+    </files>
     <fileSets>
         <fileSet>
             <directory>src/main/launcher</directory>

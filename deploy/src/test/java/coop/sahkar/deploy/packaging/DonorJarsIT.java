@@ -1,22 +1,21 @@
 package coop.sahkar.deploy.packaging;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
+import coop.sahkar.base.Release;
 import coop.sahkar.coordinator.gateway.download.DonorFiles;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.donor.install.DonorInstallation;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.jar.JarEntry;
+import java.util.jar.JarFile;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** What the build selects for a donor's installation, and what that code tells its user. */
 public class DonorJarsIT {
@@ -26,61 +25,56 @@ public class DonorJarsIT {
                     "sahkar (%s)\\b(?! 1)"
                             .formatted(String.join("|", DonorInstallation.MISSING_COMMANDS)));
 
-    private static final Path LIB = Distribution.folder().resolve("lib");
-
     @Test
     void theListHasJarsThatAreLoadedIndirectlyAndNoServerLibrary() throws IOException {
-        assertThat(Files.readAllLines(Distribution.folder().resolve(DonorFiles.JAR_LIST)))
-                .map(jar -> jar.replaceFirst("-\\d.*", ""))
+        assertThat(DonorFiles.program(Distribution.folder()).keySet())
+                .map(jar -> jar.replaceAll("^lib/|-\\d.*", ""))
                 .contains("commons-lang3", "logback-classic", "jna-jpms", "llama")
-                .contains("prometheus-metrics-exposition-formats")
+                .contains("prometheus-metrics-exposition-formats", "picocli", "sahkar-cli")
                 .noneMatch(jar ->
                         jar.matches(
                                 "(armeria|ratis|netty|sahkar-(coordinator|gateway|server|lab)).*"));
     }
 
     @Test
-    void aMissingDependencyOfALibraryFailsTheBuild(@TempDir Path lib) throws IOException {
-        try (Stream<Path> files = Files.list(LIB)) {
-            for (Path file : files.filter(f -> !f.toString().contains("commons-lang3")).toList()) {
-                Files.copy(file, lib.resolve(file.getFileName()));
+    void onlyAdviceNamesACommandThatADonorLacks() throws IOException {
+        List<String> entries = new ArrayList<>();
+        for (Path jar : DonorFiles.program(Distribution.folder()).values()) {
+            if (jar.getFileName().toString().startsWith("sahkar-")) {
+                entries.addAll(namingAMissingCommand(jar, ".*[.]class"));
             }
         }
-        try (JarIndex index = new JarIndex(lib)) {
-            assertThatIllegalStateException()
-                    .isThrownBy(new DonorJars(index)::jars)
-                    .withMessageContainingAll(
-                            "org/apache/commons/lang3/", "is in no jar", "PortMapping");
-        }
-    }
-
-    @Test
-    void onlyAdviceNamesACommandThatADonorLacks() throws IOException {
-        try (JarIndex index = new JarIndex(LIB)) {
-            List<String> entries = new ArrayList<>();
-            new DonorJars(index)
-                    .classes().stream()
-                            .filter(name -> name.startsWith("coop/sahkar/"))
-                            .forEach(name -> entries.add(name + ".class"));
-            // The pool sends these to donors.
-            entries.add("coop/sahkar/coordinator/gateway/download/install.sh");
-            entries.add("coop/sahkar/coordinator/gateway/download/install.ps1");
-            entries.add("coop/sahkar/coordinator/raft/CommandSubmitter.class");
-            assertThat(entries)
-                    .filteredOn(entry -> namesMissingCommand(index, entry))
-                    .containsExactly(Advice.class.getName().replace('.', '/') + ".class");
-        }
+        // The pool sends these to donors.
+        Path lib = Distribution.folder().resolve("lib");
+        String version = Release.of(Distribution.folder()).version();
+        entries.addAll(
+                namingAMissingCommand(
+                        lib.resolve("sahkar-gateway-" + version + ".jar"),
+                        ".*/install[.](sh|ps1)"));
+        entries.addAll(
+                namingAMissingCommand(
+                        lib.resolve("sahkar-coordinator-" + version + ".jar"),
+                        ".*/CommandSubmitter.class"));
+        assertThat(entries).containsExactly(Advice.class.getName().replace('.', '/') + ".class");
         assertThat(Advice.values())
                 .noneMatch(advice -> MISSING_COMMAND.matcher(advice.donorText()).find());
     }
 
-    private static boolean namesMissingCommand(JarIndex index, String entry) {
-        try {
-            return MISSING_COMMAND
-                    .matcher(new String(index.read(entry), StandardCharsets.ISO_8859_1))
-                    .find();
-        } catch (IOException e) {
-            throw new AssertionError(entry, e);
+    private static List<String> namingAMissingCommand(Path jar, String entries) throws IOException {
+        List<String> found = new ArrayList<>();
+        try (JarFile file = new JarFile(jar.toFile())) {
+            List<JarEntry> selected =
+                    file.stream().filter(entry -> entry.getName().matches(entries)).toList();
+            assertThat(selected).isNotEmpty();
+            for (JarEntry entry : selected) {
+                byte[] bytes = file.getInputStream(entry).readAllBytes();
+                if (MISSING_COMMAND
+                        .matcher(new String(bytes, StandardCharsets.ISO_8859_1))
+                        .find()) {
+                    found.add(entry.getName());
+                }
+            }
         }
+        return found;
     }
 }

@@ -62,7 +62,7 @@ class ArchitectureTest {
                     new Module("deploy/cli", "deploy", FOR_DONORS),
                     new Module("deploy/server", "deploy.server", FOR_SERVERS),
                     new Module("deploy/lab", "deploy.lab", FOR_SERVERS + " deploy/server"),
-                    new Module("deploy", "deploy.packaging", "coordinator/gateway"));
+                    new Module("deploy", "deploy.packaging", ""));
 
     private static final String GENERATED = "coop.sahkar.proto.v1..";
 

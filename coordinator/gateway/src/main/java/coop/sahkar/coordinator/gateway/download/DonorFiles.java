@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.file.FileVisitOption;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Predicate;
@@ -14,7 +15,7 @@ import java.util.stream.Stream;
 
 /** Selects the files of a distribution that a donor needs, by their paths in the installation. */
 public final class DonorFiles {
-    /** The file names of a donor's jars, one per line. The build derives them from the code. */
+    /** The artifact ids of a donor's jars, one per line: the command line and its dependencies. */
     public static final String JAR_LIST = "lib/donor-jars.txt";
 
     private static final Pattern SCRIPTS_AND_LICENCES =
@@ -36,9 +37,15 @@ public final class DonorFiles {
     public static SortedMap<String, Path> program(Path distribution) throws IOException {
         SortedMap<String, Path> files =
                 list(distribution, "", 2, SCRIPTS_AND_LICENCES.asMatchPredicate());
-        for (String jar : Files.readAllLines(distribution.resolve(JAR_LIST))) {
-            files.put("lib/" + jar, distribution.resolve("lib").resolve(jar));
-        }
+        List<String> artifacts = Files.readAllLines(distribution.resolve(JAR_LIST));
+        files.putAll(
+                list(
+                        distribution.resolve("lib"),
+                        "lib/",
+                        1,
+                        name ->
+                                artifacts.contains(
+                                        name.replaceFirst("^lib/(.+?)-\\d.*\\.jar$", "$1"))));
         return files;
     }
 
