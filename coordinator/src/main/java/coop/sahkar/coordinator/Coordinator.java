@@ -64,6 +64,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelCopy;
@@ -175,7 +176,14 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.statusView = createStatusView(latencies);
         this.members =
-                new MembershipService(identity, log, gateways::shared, unixMillis, random, time);
+                new MembershipService(
+                        identity,
+                        log,
+                        gateways::shared,
+                        unixMillis,
+                        random,
+                        CertificateAuthority.USUAL_LIFETIME_MILLIS,
+                        time);
         this.workerControl =
                 new WorkerControlService(
                         id,

@@ -528,7 +528,18 @@ class CoordinatorTest {
     }
 
     private RouteResult selectRoute(String model, int positions, Set<String> avoid) {
-        RouteQuery query = new RouteQuery(model, positions, avoid, List.of(), null, 0, "");
+        RouteQuery query =
+                new RouteQuery(
+                        model,
+                        positions,
+                        avoid,
+                        List.of(),
+                        null,
+                        0,
+                        "",
+                        Map.of(),
+                        List.of(),
+                        KvTerms.FIXED);
         return coordinator.routes().select(query);
     }
 

@@ -63,7 +63,16 @@ public final class Fixtures {
      */
     public static WorkerRecord worker(String id, long memoryBytes, long speed) {
         return new WorkerRecord(
-                id, id + ".test:4000", "0.1.0", "llama.cpp b4916", memoryBytes, speed, 1, 7);
+                id,
+                id + ".test:4000",
+                "0.1.0",
+                "llama.cpp b4916",
+                memoryBytes,
+                speed,
+                1,
+                7,
+                "",
+                "");
     }
 
     private static byte[] digest(String name) {

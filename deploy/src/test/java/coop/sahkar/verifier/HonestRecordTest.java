@@ -248,7 +248,17 @@ class HonestRecordTest {
 
     private Command issuedKey(String id, String name, Role role, String issuer, long now) {
         return new Command.AddKey(
-                new ApiKey(id, keyHash(), name, "", now, 0, Optional.of(role), issuer));
+                new ApiKey(
+                        id,
+                        keyHash(),
+                        name,
+                        "",
+                        now,
+                        0,
+                        Optional.of(role),
+                        issuer,
+                        List.of(),
+                        List.of()));
     }
 
     private Command.Setting setting() {

@@ -254,7 +254,9 @@ class IgnoredProposalTest {
                                 now,
                                 0,
                                 Optional.of(Role.MEMBER),
-                                "ben")));
+                                "ben",
+                                List.of(),
+                                List.of())));
         pool.apply(new Command.RegisterSigningKey("issued", key, true, now));
         return key;
     }

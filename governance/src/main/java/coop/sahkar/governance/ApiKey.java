@@ -45,29 +45,6 @@ public record ApiKey(
         issuers = List.copyOf(issuers);
     }
 
-    /** Creates a key whose requests any worker may serve. */
-    public ApiKey(
-            String id,
-            String hash,
-            String accountId,
-            String label,
-            long createdAtMillis,
-            long revokedAtMillis,
-            Optional<Role> role,
-            String issuedBy) {
-        this(
-                id,
-                hash,
-                accountId,
-                label,
-                createdAtMillis,
-                revokedAtMillis,
-                role,
-                issuedBy,
-                List.of(),
-                List.of());
-    }
-
     /** Creates a key that inherits its account's role. */
     public ApiKey(
             String id,
@@ -76,7 +53,17 @@ public record ApiKey(
             String label,
             long createdAtMillis,
             long revokedAtMillis) {
-        this(id, hash, accountId, label, createdAtMillis, revokedAtMillis, Optional.empty(), "");
+        this(
+                id,
+                hash,
+                accountId,
+                label,
+                createdAtMillis,
+                revokedAtMillis,
+                Optional.empty(),
+                "",
+                List.of(),
+                List.of());
     }
 
     /** The key's effective role. */

@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.CreditAccount;
 import coop.sahkar.proto.time.Time;
@@ -17,15 +16,12 @@ import java.util.TreeMap;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Audits workers while this coordinator is the leader, at most at about the policy's interval. A
  * new leader starts with no suspicion scores.
  */
 public final class AuditLoop implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(AuditLoop.class);
     private static final int TICK_MILLIS = 500;
 
     /** Audits run this many times as often while a worker is under suspicion. */
@@ -87,10 +83,6 @@ public final class AuditLoop implements AutoCloseable {
             }
         } catch (InterruptedException closing) {
             Thread.currentThread().interrupt();
-        } catch (LogUnavailableException unavailable) {
-            LOG.debug("log unavailable; the worker's exclusion is postponed", unavailable);
-        } catch (RuntimeException bug) {
-            LOG.error("an audit failed; the next one runs as scheduled", bug);
         }
     }
 

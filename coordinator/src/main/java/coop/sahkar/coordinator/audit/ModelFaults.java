@@ -40,11 +40,7 @@ public final class ModelFaults implements AutoCloseable {
 
     /** Starts probing failing models with the given runner. */
     public void start(ProbeRunner probes) {
-        loop.start(
-                () -> probe(probes),
-                PROBE_INTERVAL_SECONDS,
-                PROBE_INTERVAL_SECONDS,
-                TimeUnit.SECONDS);
+        loop.start(() -> probe(probes), TimeUnit.SECONDS.toMillis(PROBE_INTERVAL_SECONDS));
     }
 
     /** Records that a request for the model failed on every route. */
@@ -78,8 +74,6 @@ public final class ModelFaults implements AutoCloseable {
             }
         } catch (InterruptedException closing) {
             Thread.currentThread().interrupt();
-        } catch (RuntimeException bug) {
-            LOG.error("a model probe failed; the next one runs as scheduled", bug);
         }
     }
 

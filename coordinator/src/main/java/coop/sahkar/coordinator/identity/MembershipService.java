@@ -97,23 +97,6 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
             Supplier<List<String>> coordinators,
             LongSupplier unixMillis,
             SecureRandom random,
-            Time time) {
-        this(
-                identity,
-                log,
-                coordinators,
-                unixMillis,
-                random,
-                CertificateAuthority.USUAL_LIFETIME_MILLIS,
-                time);
-    }
-
-    MembershipService(
-            CoordinatorIdentity identity,
-            ReplicatedLog log,
-            Supplier<List<String>> coordinators,
-            LongSupplier unixMillis,
-            SecureRandom random,
             long lifetimeMillis,
             Time time) {
         this.identity = identity;

@@ -53,12 +53,8 @@ public final class LatencyTable {
      * Replaces a worker's measurements.
      *
      * @param micros one-way latency by peer id; {@link #UNREACHABLE} if the peer did not respond
+     * @param kinds the number of each link's {@code LinkKind}, which is only displayed
      */
-    public void onReport(String workerId, SortedMap<String, Integer> micros, long nowMillis) {
-        onReport(workerId, micros, Map.of(), nowMillis);
-    }
-
-    /** Like the above, with the number of each link's {@code LinkKind}, which is only displayed. */
     public void onReport(
             String workerId,
             SortedMap<String, Integer> micros,

@@ -420,7 +420,19 @@ public final class LeaseTable {
 
     private WorkerPresence unseenPresence(String id, long leaseMillis, long nowMillis) {
         State state = nowMillis - awaitStartMillis < leaseMillis ? State.AWAITED : State.GONE;
-        return new WorkerPresence(id, state, 0, List.of(), 0, Map.of());
+        return new WorkerPresence(
+                id,
+                state,
+                0,
+                List.of(),
+                0,
+                Map.of(),
+                WorkerPresence.Reach.DIRECT,
+                "",
+                List.of(),
+                0,
+                GpuMemory.NONE,
+                WorkerTraits.NONE);
     }
 
     private WorkerPresence presence(

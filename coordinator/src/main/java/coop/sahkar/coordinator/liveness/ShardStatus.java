@@ -42,41 +42,6 @@ public record ShardStatus(
         Draft draft,
         Projector projector) {
 
-    /** Creates a status with no repairs, an empty prefix cache and no draft model. */
-    public ShardStatus(
-            String modelId,
-            Span span,
-            Phase phase,
-            long bytesDone,
-            long bytesTotal,
-            String failure,
-            int kvCells,
-            int kvReserved,
-            int sessions,
-            int queuedRows,
-            int decodeMicros,
-            long rowsComputed,
-            TokenTimings timings) {
-        this(
-                modelId,
-                span,
-                phase,
-                bytesDone,
-                bytesTotal,
-                failure,
-                kvCells,
-                kvReserved,
-                sessions,
-                queuedRows,
-                decodeMicros,
-                rowsComputed,
-                timings,
-                new RepairStats(0, 0, 0),
-                new PrefixCacheStats(0, 0, 0),
-                Draft.NONE,
-                Projector.NONE);
-    }
-
     /**
      * The cost of route repairs since the shard was loaded.
      *

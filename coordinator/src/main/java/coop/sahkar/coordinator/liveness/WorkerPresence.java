@@ -69,56 +69,6 @@ public record WorkerPresence(
         UNREACHABLE
     }
 
-    /** Creates the status of a worker without GPUs. */
-    public WorkerPresence(
-            String workerId,
-            State state,
-            long lastHeardMillis,
-            List<ShardStatus> shards,
-            long generation,
-            Map<ShardKey, UnreportedLoad> unreported,
-            Reach reach,
-            String endpoint,
-            boolean multiStage,
-            List<HeldShard> onDisk,
-            long diskBytes) {
-        this(
-                workerId,
-                state,
-                lastHeardMillis,
-                shards,
-                generation,
-                unreported,
-                reach,
-                endpoint,
-                onDisk,
-                diskBytes,
-                GpuMemory.NONE,
-                multiStage ? WorkerTraits.of(Capability.SEVERAL_STAGES) : WorkerTraits.NONE);
-    }
-
-    /** Creates the status of a single-stage worker that is directly reachable. */
-    public WorkerPresence(
-            String workerId,
-            State state,
-            long lastHeardMillis,
-            List<ShardStatus> shards,
-            long generation,
-            Map<ShardKey, UnreportedLoad> unreported) {
-        this(
-                workerId,
-                state,
-                lastHeardMillis,
-                shards,
-                generation,
-                unreported,
-                Reach.DIRECT,
-                "",
-                false,
-                List.of(),
-                0);
-    }
-
     /**
      * Returns the address that others dial. The registered one is only what the worker has told
      * some coordinator, so the checked one takes precedence.

@@ -4,7 +4,6 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.PoolState;
 import java.util.SortedMap;
 import java.util.SortedSet;
-import java.util.TreeSet;
 
 /**
  * Everything that placement depends on, as a coordinator sees it at one instant.
@@ -27,22 +26,4 @@ public record PlacementSnapshot(
         long nowMillis,
         Distances distances,
         long unixMillis,
-        SortedSet<String> modelsInOutage) {
-    /** Creates a snapshot without latencies or outages, for a pool with a single clock. */
-    public PlacementSnapshot(
-            PoolState state,
-            SortedMap<String, WorkerPresence> presence,
-            SortedSet<String> modelsWithoutSource,
-            boolean isLeader,
-            long nowMillis) {
-        this(
-                state,
-                presence,
-                modelsWithoutSource,
-                isLeader,
-                nowMillis,
-                Distances.NONE,
-                nowMillis,
-                new TreeSet<>());
-    }
-}
+        SortedSet<String> modelsInOutage) {}

@@ -84,10 +84,6 @@ public final class Tunnel {
         return true;
     }
 
-    synchronized boolean isAccepted() {
-        return worker != null;
-    }
-
     /** Forwards a chunk from one end to the other. */
     public synchronized void onChunk(TunnelEnd from, ByteString data) {
         Direction direction = direction(from);

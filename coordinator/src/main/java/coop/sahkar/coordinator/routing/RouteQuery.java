@@ -59,31 +59,19 @@ public record RouteQuery(
         servedBy = List.copyOf(servedBy);
     }
 
-    /** Creates a request that workers of any release can serve. */
-    public RouteQuery(
-            String model,
-            int positions,
-            Set<String> avoid,
-            List<PreferredStage> prefer,
-            @Nullable SessionId session,
-            int epoch,
-            String cacheScope) {
-        this(
+    /** Returns a request for the first route of a new session. */
+    public static RouteQuery newSession(String model, int positions) {
+        return new RouteQuery(
                 model,
                 positions,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                cacheScope,
+                Set.of(),
+                List.of(),
+                null,
+                0,
+                "",
                 Map.of(),
                 List.of(),
                 KvTerms.FIXED);
-    }
-
-    /** Returns a request for the first route of a new session. */
-    public static RouteQuery newSession(String model, int positions) {
-        return new RouteQuery(model, positions, Set.of(), List.of(), null, 0, "");
     }
 
     /** Returns a copy that resumes a session cached on {@code holders}. */

@@ -37,18 +37,6 @@ public final class Router {
     }
 
     /**
-     * Finds a route with enough capacity, ignoring link costs.
-     *
-     * @param positions the free KV positions that every stage needs
-     * @return the stages in order; empty if there is no route
-     */
-    public static Optional<List<StageOffer>> route(
-            int blockCount, List<StageOffer> offers, int positions) {
-        return route(blockCount, offers, RouteCriteria.capacityOnly(positions), LinkCosts.NONE)
-                .map(Route::stages);
-    }
-
-    /**
      * Finds the cheapest route.
      *
      * @return empty if no route has enough capacity

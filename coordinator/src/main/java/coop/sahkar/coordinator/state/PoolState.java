@@ -69,31 +69,6 @@ public record PoolState(
                     Governance.EMPTY,
                     List.of());
 
-    /**
-     * Creates a state with workers and models but no accounts, ledger or announced coordinators.
-     */
-    public PoolState(
-            Policy policy,
-            SortedMap<String, WorkerRecord> workers,
-            SortedMap<String, ModelRecord> models,
-            Placement placement,
-            SortedMap<String, TicketKeyRecord> ticketKeys,
-            List<AppliedCommand> recent) {
-        this(
-                policy,
-                workers,
-                models,
-                placement,
-                ticketKeys,
-                AccountRegistry.EMPTY,
-                Ledger.EMPTY,
-                Cluster.EMPTY,
-                Membership.EMPTY,
-                ProposalRegistry.EMPTY,
-                Governance.EMPTY,
-                recent);
-    }
-
     public PoolState {
         workers = Collections.unmodifiableSortedMap(new TreeMap<>(workers));
         models = Collections.unmodifiableSortedMap(new TreeMap<>(models));

@@ -50,53 +50,6 @@ public record WorkerRecord(
         require(threads >= 1 && threads <= 4096, "threads", threads);
     }
 
-    /** Creates a worker without a name. */
-    public WorkerRecord(
-            String id,
-            String endpoint,
-            String software,
-            String library,
-            long memoryBytes,
-            long decodeBytesPerSecond,
-            int threads,
-            long registeredAtMillis,
-            String owner) {
-        this(
-                id,
-                endpoint,
-                software,
-                library,
-                memoryBytes,
-                decodeBytesPerSecond,
-                threads,
-                registeredAtMillis,
-                owner,
-                "");
-    }
-
-    /** Creates a worker without an owner. */
-    public WorkerRecord(
-            String id,
-            String endpoint,
-            String software,
-            String library,
-            long memoryBytes,
-            long decodeBytesPerSecond,
-            int threads,
-            long registeredAtMillis) {
-        this(
-                id,
-                endpoint,
-                software,
-                library,
-                memoryBytes,
-                decodeBytesPerSecond,
-                threads,
-                registeredAtMillis,
-                "",
-                "");
-    }
-
     /** Returns its llama.cpp release, which determines the models it can load. */
     public LlamaRelease release() {
         return LlamaRelease.named(library);

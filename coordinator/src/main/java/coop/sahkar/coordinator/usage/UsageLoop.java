@@ -87,8 +87,6 @@ public final class UsageLoop implements AutoCloseable {
             }
         } catch (LogUnavailableException e) {
             LOG.warn("usage could not be posted and will be tried again: {}", e.getMessage());
-        } catch (RuntimeException e) {
-            LOG.error("posting usage failed and will be tried again", e);
         }
     }
 

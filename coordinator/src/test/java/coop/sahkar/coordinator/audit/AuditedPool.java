@@ -4,8 +4,10 @@ import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
@@ -85,7 +87,7 @@ final class AuditedPool implements ProbeRunner {
             for (String id : holders(part)) {
                 Span span = new Span(2 * part, 2 * part + 2);
                 ShardStatus shard =
-                        new ShardStatus(
+                        ShardStatusFixture.of(
                                 model.id(),
                                 span,
                                 Phase.SERVING,
@@ -101,7 +103,8 @@ final class AuditedPool implements ProbeRunner {
                                 ShardStatus.TokenTimings.UNKNOWN);
                 serving.put(
                         id,
-                        new WorkerPresence(id, State.CONNECTED, 1, List.of(shard), 1, Map.of()));
+                        WorkerPresenceFixture.of(
+                                id, State.CONNECTED, 1, List.of(shard), 1, Map.of()));
             }
         }
         return serving;

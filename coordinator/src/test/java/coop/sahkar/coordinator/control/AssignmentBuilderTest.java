@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.Placement;
@@ -126,7 +127,7 @@ class AssignmentBuilderTest {
     private void onlineWithDisk(String worker, HeldShard... onDisk) {
         presence.put(
                 worker,
-                new WorkerPresence(
+                WorkerPresenceFixture.of(
                         worker,
                         State.CONNECTED,
                         1,
@@ -168,7 +169,7 @@ class AssignmentBuilderTest {
                 WorkerAdapter.shards(WorkerReport.newBuilder().addShards(report).build());
         presence.put(
                 worker,
-                new WorkerPresence(
+                WorkerPresenceFixture.of(
                         worker,
                         State.CONNECTED,
                         1,

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.relay.Tunnel;
 import coop.sahkar.coordinator.relay.TunnelEnd;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
@@ -133,7 +134,7 @@ class RelayServiceTest {
         known.put("k", new TicketKeyRecord("k", new Encoded(keys.getPublic().getEncoded())));
         PoolState empty = PoolState.EMPTY;
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         empty.policy(),
                         empty.workers(),
                         empty.models(),

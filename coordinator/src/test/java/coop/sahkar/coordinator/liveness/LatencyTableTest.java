@@ -57,12 +57,12 @@ class LatencyTableTest {
         for (int i = 0; i <= Limits.MAX_MEASURED_PEERS; i++) {
             many.put("w" + i, 5);
         }
-        assertThatThrownBy(() -> table.onReport("a", many, 0))
+        assertThatThrownBy(() -> table.onReport("a", many, Map.of(), 0))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("the maximum is 32");
     }
 
     private void report(String worker, Map<String, Integer> micros, long nowMillis) {
-        table.onReport(worker, new TreeMap<>(micros), nowMillis);
+        table.onReport(worker, new TreeMap<>(micros), Map.of(), nowMillis);
     }
 }

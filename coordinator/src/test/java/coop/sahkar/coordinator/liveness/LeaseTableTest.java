@@ -236,7 +236,7 @@ class LeaseTableTest {
     }
 
     private static ShardStatus serving() {
-        return new ShardStatus(
+        return ShardStatusFixture.of(
                 "m",
                 new Span(0, 2),
                 Phase.SERVING,

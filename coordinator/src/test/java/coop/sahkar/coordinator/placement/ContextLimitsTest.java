@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import java.util.List;
@@ -24,7 +24,7 @@ class ContextLimitsTest {
         models.put(model.id(), model);
         Placement placement = new Placement(generation++, 0, placed);
         return limits.maxTokens(
-                new PoolState(
+                PoolStateFixture.of(
                         Policy.DEFAULT,
                         new TreeMap<>(),
                         models,

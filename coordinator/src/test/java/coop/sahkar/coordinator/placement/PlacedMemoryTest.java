@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -26,7 +27,7 @@ class PlacedMemoryTest {
         placed.put("b", List.of(new AssignedShard(model.id(), tail, 1024)));
         placed.put("c", List.of(new AssignedShard(model.id(), tail, 256)));
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         Policy.DEFAULT,
                         new TreeMap<>(),
                         new TreeMap<>(Map.of(model.id(), model)),

@@ -5,8 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
@@ -78,7 +80,7 @@ class PlacementControllerTest {
         for (int i = 0; i < size; i++) {
             workers.put("w" + i, Fixtures.worker("w" + i, 1000, 1000));
         }
-        return new PoolState(
+        return PoolStateFixture.of(
                 Policy.DEFAULT,
                 workers,
                 new TreeMap<>(),
@@ -91,8 +93,8 @@ class PlacementControllerTest {
         SortedMap<String, WorkerPresence> presence = new TreeMap<>();
         for (String id : state.workers().keySet()) {
             State workerState = List.of(gone).contains(id) ? State.GONE : State.CONNECTED;
-            presence.put(id, new WorkerPresence(id, workerState, 0, List.of(), 0, Map.of()));
+            presence.put(id, WorkerPresenceFixture.of(id, workerState, 0, List.of(), 0, Map.of()));
         }
-        return new PlacementSnapshot(state, presence, new TreeSet<>(), true, nowMillis);
+        return PlacementSnapshotFixture.of(state, presence, new TreeSet<>(), true, nowMillis);
     }
 }

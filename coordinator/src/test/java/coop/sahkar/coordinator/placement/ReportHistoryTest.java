@@ -6,10 +6,13 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import java.util.List;
@@ -69,7 +72,7 @@ class ReportHistoryTest {
     }
 
     private static PoolState poolOf(ModelRecord model) {
-        return new PoolState(
+        return PoolStateFixture.of(
                 Policy.DEFAULT,
                 new TreeMap<>(),
                 new TreeMap<>(Map.of(model.id(), model)),
@@ -86,7 +89,7 @@ class ReportHistoryTest {
 
     private void observe(Phase phase) {
         ShardStatus shard =
-                new ShardStatus(
+                ShardStatusFixture.of(
                         MODEL.id(),
                         new Span(0, 2),
                         phase,
@@ -101,9 +104,9 @@ class ReportHistoryTest {
                         0,
                         TokenTimings.UNKNOWN);
         WorkerPresence worker =
-                new WorkerPresence("w", State.CONNECTED, 0, List.of(shard), 0, Map.of());
+                WorkerPresenceFixture.of("w", State.CONNECTED, 0, List.of(shard), 0, Map.of());
         history.observe(
-                new PlacementSnapshot(pool, new TreeMap<>(), new TreeSet<>(), true, now),
+                PlacementSnapshotFixture.of(pool, new TreeMap<>(), new TreeSet<>(), true, now),
                 List.of(worker));
     }
 }

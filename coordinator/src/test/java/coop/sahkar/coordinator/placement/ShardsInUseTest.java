@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.ModelManifest;
@@ -13,6 +14,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.PublicationPhase;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command;
@@ -92,20 +94,22 @@ class ShardsInUseTest {
             long memory = Footprints.of(AGENTS).memoryBytes(shard.span(), CELLS, KvMode.LEGACY);
             workers.put(id, Fixtures.worker(id, memory, 1L << 30));
             presence.put(
-                    id, new WorkerPresence(id, State.CONNECTED, now, List.of(shard), 0, Map.of()));
+                    id,
+                    WorkerPresenceFixture.of(
+                            id, State.CONNECTED, now, List.of(shard), 0, Map.of()));
             placed.put(id, List.of(new AssignedShard(shard.modelId(), shard.span(), CELLS)));
         });
         SortedMap<String, ModelRecord> byId = new TreeMap<>();
         models.forEach(model -> byId.put(model.id(), model));
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         policy,
                         workers,
                         byId,
                         new Placement(1, 0, placed),
                         new TreeMap<>(),
                         List.of());
-        return new PlacementSnapshot(state, presence, new TreeSet<>(), true, now);
+        return PlacementSnapshotFixture.of(state, presence, new TreeSet<>(), true, now);
     }
 
     /** Returns the second at which worker c loses a shard that the plan does not have. */
@@ -204,12 +208,14 @@ class ShardsInUseTest {
                     placement.of(id).stream().map(s -> serving(s.span(), 0, cached)).toList();
             presence.put(
                     id,
-                    new WorkerPresence(
+                    WorkerPresenceFixture.of(
                             id, State.CONNECTED, now, shards, placement.generation(), Map.of()));
         }
         if (offline) {
             presence.put(
-                    "b", new WorkerPresence("b", State.GONE, START_MILLIS, List.of(), 0, Map.of()));
+                    "b",
+                    WorkerPresenceFixture.of(
+                            "b", State.GONE, START_MILLIS, List.of(), 0, Map.of()));
         }
         return presence;
     }
@@ -245,7 +251,7 @@ class ShardsInUseTest {
                     presenceOf(placement, cached, offline, now);
             boolean outage = offline && silent && now - START_MILLIS < BusyShards.OUTAGE_MILLIS;
             PoolState state =
-                    new PoolState(
+                    PoolStateFixture.of(
                             Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
             for (Command command :
                     controller.decide(

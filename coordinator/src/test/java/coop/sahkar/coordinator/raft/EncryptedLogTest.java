@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.base.datafolder.DefaultGroup;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.state.CommandId;
@@ -90,7 +90,7 @@ class EncryptedLogTest {
 
     private RatisLog start(RaftNode.Address self, Transport transport) {
         return RatisLog.start(
-                new RaftNode(DefaultGroup.ID, self, addresses, false),
+                new RaftNode(Identity.DEFAULT_GROUP, self, addresses, false),
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
                 30_000,

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
-import coop.sahkar.base.datafolder.DefaultGroup;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.crash.FileSteps;
@@ -52,7 +52,7 @@ public final class RaftLogScenario {
     public static RatisLog open(Path folder, Supplier<CommandId> ids) throws IOException {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", FreePort.pick());
         return RatisLog.start(
-                new RaftNode(DefaultGroup.ID, self, List.of(self), true),
+                new RaftNode(Identity.DEFAULT_GROUP, self, List.of(self), true),
                 folder,
                 ids,
                 START_MILLIS,

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.base.datafolder.DefaultGroup;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
@@ -36,7 +36,7 @@ class RaftSettingsTest {
         for (String id : List.of("follower", "leader")) {
             members.add(new RaftNode.Address(id, "127.0.0.1", FreePort.pick()));
         }
-        RaftNode node = new RaftNode(DefaultGroup.ID, members.getFirst(), members, false);
+        RaftNode node = new RaftNode(Identity.DEFAULT_GROUP, members.getFirst(), members, false);
         try (RaftServer follower =
                 RaftServer.newBuilder()
                         .setServerId(node.peerId())

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.base.datafolder.DefaultGroup;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.SnapshotCodec;
@@ -66,7 +66,7 @@ class RatisLogTest {
     @Test
     void theTimeoutFactorDelaysNeitherTheFirstElectionNorHeartbeats() {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", 0);
-        RaftNode node = new RaftNode(DefaultGroup.ID, self, List.of(self), true);
+        RaftNode node = new RaftNode(Identity.DEFAULT_GROUP, self, List.of(self), true);
         RaftProperties settings = RaftSettings.of(node, directory.toFile(), Time.system(100));
         assertThat(Rpc.firstElectionTimeoutMax(settings)).isEqualTo(RaftSettings.millis(30));
         assertThat(Rpc.timeoutMin(settings)).isEqualTo(RaftSettings.millis(400));
@@ -176,7 +176,7 @@ class RatisLogTest {
     private RatisLog start(int port) {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", port);
         return RatisLog.start(
-                new RaftNode(DefaultGroup.ID, self, List.of(self), true),
+                new RaftNode(Identity.DEFAULT_GROUP, self, List.of(self), true),
                 directory,
                 () -> new CommandId(1, ids.incrementAndGet()),
                 10_000,

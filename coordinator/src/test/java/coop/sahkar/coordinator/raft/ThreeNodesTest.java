@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.base.datafolder.DefaultGroup;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.SnapshotCodec;
@@ -182,7 +182,7 @@ class ThreeNodesTest {
 
     private RatisLog open(RaftNode.Address self) {
         return RatisLog.open(
-                new RaftNode(DefaultGroup.ID, self, addresses, false),
+                new RaftNode(Identity.DEFAULT_GROUP, self, addresses, false),
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
                 Transport.OPEN,

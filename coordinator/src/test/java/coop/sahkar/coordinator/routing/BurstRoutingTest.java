@@ -7,10 +7,12 @@ import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.RouteStage;
@@ -89,7 +91,7 @@ class BurstRoutingTest {
 
     private ShardStatus shard(Span span) {
         TokenTimings timings = new TokenTimings(5_000, 0, 0, 0);
-        return new ShardStatus(
+        return ShardStatusFixture.of(
                 model.id(), span, Phase.SERVING, 0, 0, "", 4096, 0, 0, 0, 0, 0, timings);
     }
 
@@ -111,7 +113,7 @@ class BurstRoutingTest {
         models.put(model.id(), model);
         Placement placement = new Placement(1, 0, new TreeMap<>());
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
         SortedMap<String, WorkerPresence> presence =
                 table.presence(workers.keySet(), 10_000, 1_000, seed);

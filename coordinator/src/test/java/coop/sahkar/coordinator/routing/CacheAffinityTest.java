@@ -10,10 +10,12 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.PoolClock;
@@ -200,7 +202,7 @@ class CacheAffinityTest {
     private ShardStatus shard(
             Span span, Phase phase, int micros, int sessions, int queuedRows, int reserved) {
         TokenTimings timings = new TokenTimings(micros, 0, 0, 0);
-        return new ShardStatus(
+        return ShardStatusFixture.of(
                 model.id(),
                 span,
                 phase,
@@ -224,7 +226,7 @@ class CacheAffinityTest {
     }
 
     private PoolState state() {
-        return new PoolState(
+        return PoolStateFixture.of(
                 Policy.DEFAULT,
                 workers,
                 new TreeMap<>(Map.of(model.id(), model)),

@@ -6,8 +6,10 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
@@ -59,7 +61,7 @@ class LatencyProbePlanTest {
         presence.computeIfPresent(
                 "tail",
                 (id, tail) ->
-                        new WorkerPresence(
+                        WorkerPresenceFixture.of(
                                 id,
                                 State.CONNECTED,
                                 1,
@@ -87,7 +89,7 @@ class LatencyProbePlanTest {
         for (int i = 100; i < 132; i++) {
             known.put("t" + i, 10_000 - i);
         }
-        latencies.onReport("head", known, 0);
+        latencies.onReport("head", known, Map.of(), 0);
         TreeSet<String> tried = new TreeSet<>();
         for (int round = 0; round < 60; round++) {
             List<String> peers = peers("head", round);
@@ -105,7 +107,7 @@ class LatencyProbePlanTest {
 
     private void serve(String worker, int first, int end) {
         ShardStatus shard =
-                new ShardStatus(
+                ShardStatusFixture.of(
                         MODEL,
                         new Span(first, end),
                         Phase.SERVING,
@@ -121,6 +123,6 @@ class LatencyProbePlanTest {
                         ShardStatus.TokenTimings.UNKNOWN);
         presence.put(
                 worker,
-                new WorkerPresence(worker, State.CONNECTED, 1, List.of(shard), 1, Map.of()));
+                WorkerPresenceFixture.of(worker, State.CONNECTED, 1, List.of(shard), 1, Map.of()));
     }
 }

@@ -8,9 +8,11 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
@@ -39,7 +41,7 @@ class OutageTest {
     private final LeaseTable leases = new LeaseTable(0);
     private final long stream = leases.attached("a", 0);
     private final PoolState state =
-            new PoolState(
+            PoolStateFixture.of(
                     Policy.DEFAULT,
                     new TreeMap<>(Map.of("a", Fixtures.worker("a", 1L << 30, 1_000_000_000))),
                     new TreeMap<>(Map.of(model.id(), model)),
@@ -90,7 +92,7 @@ class OutageTest {
 
     OutageTest() {
         ShardStatus shard =
-                new ShardStatus(
+                ShardStatusFixture.of(
                         model.id(),
                         SPAN,
                         Phase.SERVING,

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -16,6 +17,7 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Capability;
@@ -76,7 +78,7 @@ class PoolRouteRepairerTest {
         long attachment = leases.attached(id, NOW);
         leases.setProbedReach(id, attachment, Reach.DIRECT);
         ShardStatus shard =
-                new ShardStatus(
+                ShardStatusFixture.of(
                         model.id(),
                         span,
                         Phase.SERVING,
@@ -98,7 +100,7 @@ class PoolRouteRepairerTest {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
         models.put(model.id(), model);
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
         PoolRouteRepairer repairs =
                 new PoolRouteRepairer(

@@ -6,11 +6,14 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
@@ -28,11 +31,11 @@ class ReadinessTest {
     private void serves(String id, Span... spans) {
         List<ShardStatus> shards = Arrays.stream(spans).map(this::shard).toList();
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
-        presence.put(id, new WorkerPresence(id, State.CONNECTED, 1, shards, 1, Map.of()));
+        presence.put(id, WorkerPresenceFixture.of(id, State.CONNECTED, 1, shards, 1, Map.of()));
     }
 
     private ShardStatus shard(Span span) {
-        return new ShardStatus(
+        return ShardStatusFixture.of(
                 model.id(),
                 span,
                 Phase.SERVING,
@@ -52,7 +55,7 @@ class ReadinessTest {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
         models.put(model.id(), model);
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         Policy.DEFAULT,
                         workers,
                         models,

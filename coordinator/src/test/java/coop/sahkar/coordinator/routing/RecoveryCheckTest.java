@@ -5,12 +5,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.ShardStatusFixture;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import java.util.List;
@@ -32,9 +35,9 @@ class RecoveryCheckTest {
     private static WorkerPresence worker(
             String id, State state, Reach reach, long lastReportMillis, Span span, Phase phase) {
         ShardStatus shard =
-                new ShardStatus(
+                ShardStatusFixture.of(
                         MODEL, span, phase, 0, 0, "", 0, 0, 0, 0, 0, 0, TokenTimings.UNKNOWN);
-        return new WorkerPresence(
+        return WorkerPresenceFixture.of(
                 id,
                 state,
                 lastReportMillis,
@@ -60,7 +63,7 @@ class RecoveryCheckTest {
         assigned.put("b", List.of(new AssignedShard(MODEL, SECOND, 64)));
         assigned.put("other", List.of(new AssignedShard("another@d", FIRST, 64)));
         PoolState state =
-                new PoolState(
+                PoolStateFixture.of(
                         Policy.DEFAULT,
                         new TreeMap<>(),
                         new TreeMap<>(),

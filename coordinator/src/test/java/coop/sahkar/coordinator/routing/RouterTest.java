@@ -45,9 +45,9 @@ class RouterTest {
         StageOffer full = new StageOffer("a", "a:1", new Span(0, 4), 1, 64, 9, 0, 0);
         StageOffer unknown =
                 new StageOffer("b", "b:1", new Span(0, 4), 9000, 0, StageOffer.UNKNOWN, 0, 0);
-        assertThat(names(Router.route(4, List.of(full, unknown), 10))).isEqualTo("b");
-        assertThat(names(Router.route(4, List.of(full, unknown), 9))).isEqualTo("a");
-        assertThat(names(Router.route(4, List.of(full), 10))).isEqualTo("none");
+        assertThat(names(cheapest(4, List.of(full, unknown), 10))).isEqualTo("b");
+        assertThat(names(cheapest(4, List.of(full, unknown), 9))).isEqualTo("a");
+        assertThat(names(cheapest(4, List.of(full), 10))).isEqualTo("none");
     }
 
     @Test
@@ -61,7 +61,7 @@ class RouterTest {
                 int end = first + 1 + random.nextInt(8 - first);
                 offers.add(offer("w" + random.nextInt(8), first, end));
             }
-            Optional<List<StageOffer>> route = Router.route(8, offers, 0);
+            Optional<List<StageOffer>> route = cheapest(8, offers, 0);
             found += route.isPresent() ? 1 : 0;
             route.ifPresent(RouterTest::checkTiles);
         }
@@ -226,7 +226,7 @@ class RouterTest {
     }
 
     private static String route(int blocks, StageOffer... offers) {
-        return names(Router.route(blocks, List.of(offers), 1));
+        return names(cheapest(blocks, List.of(offers), 1));
     }
 
     private static String names(Optional<List<StageOffer>> route) {
@@ -249,5 +249,12 @@ class RouterTest {
                                     < StageCost.micros(idle, terms, false))
                     .isEqualTo(images);
         }
+    }
+
+    private static Optional<List<StageOffer>> cheapest(
+            int blockCount, List<StageOffer> offers, int positions) {
+        return Router.route(
+                        blockCount, offers, RouteCriteria.capacityOnly(positions), LinkCosts.NONE)
+                .map(Router.Route::stages);
     }
 }

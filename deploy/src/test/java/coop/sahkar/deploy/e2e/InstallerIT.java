@@ -205,13 +205,8 @@ class InstallerIT {
     void aWorkerUpgradesItselfAndRollsBackAReleaseThatDoesNotStart() throws Exception {
         Path pool = scratch.resolve("pool");
         String copy =
-                "cp -rs \"$0\" \"$1\" && cd \"$1\" && rm -rf aot bin %s && cp -r \"$0/bin\" .";
-        start(
-                        "founder",
-                        copy.formatted(Release.FILE),
-                        Distribution.folder().toString(),
-                        pool.toString())
-                .finish(0);
+                "cp -rs \"$0\" \"$1\" && cd \"$1\" && rm -rf aot bin lib/release.txt && cp -r \"$0/bin\" .";
+        start("founder", copy, Distribution.folder().toString(), pool.toString()).finish(0);
         Files.writeString(pool.resolve(Release.FILE), "1.0.0");
         founderLauncher = pool.resolve("bin/sahkar");
         String line = startPool(Pool.LOOPBACK);

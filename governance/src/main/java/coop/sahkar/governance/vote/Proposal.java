@@ -102,29 +102,6 @@ public record Proposal(
         votes = Collections.unmodifiableSortedMap(new TreeMap<>(votes));
     }
 
-    /** Creates a proposal to change the policy that is not in the record. */
-    public Proposal(
-            String id,
-            String author,
-            String reason,
-            List<Change> changes,
-            long openedAtMillis,
-            VotingRules rules,
-            SortedMap<String, Boolean> votes,
-            Optional<Result> result) {
-        this(
-                id,
-                author,
-                reason,
-                changes,
-                openedAtMillis,
-                rules,
-                votes,
-                result,
-                Motion.POLICY,
-                Optional.empty());
-    }
-
     /** Returns a copy that is filed in the record under these voting rules. */
     public Proposal filed(Filing place, VotingRules inForce) {
         return new Proposal(

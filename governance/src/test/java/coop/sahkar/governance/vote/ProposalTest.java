@@ -124,6 +124,8 @@ class ProposalTest {
                 atMillis,
                 rules,
                 new TreeMap<>(),
+                Optional.empty(),
+                Motion.POLICY,
                 Optional.empty());
     }
 

@@ -4,6 +4,7 @@ import static coop.sahkar.verifier.LogEntry.require;
 
 import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Member;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.governance.vote.Statement;
@@ -164,6 +165,8 @@ final class VoteReplay {
                         entry.number("at"),
                         rules(entry),
                         vote.ballots(),
+                        Optional.empty(),
+                        Motion.POLICY,
                         Optional.empty())
                 .tally(vote.electorate(), atMillis)
                 .orElseThrow(() ->

@@ -122,13 +122,6 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         return shape.copy();
     }
 
-    /**
-     * Completes with the vocabulary once the shard is loaded, or with null if the stage has none.
-     */
-    public CompletableFuture<@Nullable Vocabulary> vocabulary() {
-        return vocabulary.copy();
-    }
-
     @Override
     public boolean offer(StageMessage message) {
         long now = time.nanoTime();

@@ -9,11 +9,13 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationSink;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -162,11 +164,15 @@ public final class StageWarmup {
                         SAMPLING,
                         prompt,
                         new int[0],
+                        0,
                         DECODE_STEPS,
                         new TextAssembler(tokenizer, List.of(), 0),
                         new NoOpSink(),
                         EPOCH,
-                        0));
+                        0,
+                        new Drafter(),
+                        PromptImages.none(),
+                        false));
         compute();
         for (int i = 0; i < DECODE_STEPS && nanoClock.getAsLong() < endNanos; i++) {
             Token token = new Token(id, EPOCH, promptRows + i, tokenId);

@@ -23,27 +23,4 @@ public record GenerationEnd(
         int reusedTokens,
         int drafts,
         int draftsAccepted,
-        String stop) {
-
-    /** Creates an outcome without a stop string. */
-    public GenerationEnd(
-            boolean lengthLimited,
-            int promptTokens,
-            int completionTokens,
-            long firstTokenMicros,
-            long decodeMicros,
-            int reusedTokens,
-            int drafts,
-            int draftsAccepted) {
-        this(
-                lengthLimited,
-                promptTokens,
-                completionTokens,
-                firstTokenMicros,
-                decodeMicros,
-                reusedTokens,
-                drafts,
-                draftsAccepted,
-                "");
-    }
-}
+        String stop) {}

@@ -325,28 +325,6 @@ public sealed interface StageMessage
             embedding = List.copyOf(embedding);
         }
 
-        /** Creates a token without drafts of the tail. */
-        public Token(
-                SessionId session,
-                int epoch,
-                int position,
-                int token,
-                List<TokenLogprob> logprobs,
-                List<Float> embedding,
-                int computedMicros,
-                int draft) {
-            this(
-                    session,
-                    epoch,
-                    position,
-                    token,
-                    logprobs,
-                    embedding,
-                    computedMicros,
-                    draft,
-                    MtpDrafts.NONE);
-        }
-
         public Token withMtp(MtpDrafts drafts) {
             return new Token(
                     session,
@@ -360,21 +338,18 @@ public sealed interface StageMessage
                     drafts);
         }
 
-        /** Creates a token that follows a row of a {@link Frame}. */
-        public Token(
-                SessionId session,
-                int epoch,
-                int position,
-                int token,
-                List<TokenLogprob> logprobs,
-                List<Float> embedding,
-                int computedMicros) {
-            this(session, epoch, position, token, logprobs, embedding, computedMicros, Draft.NONE);
-        }
-
         /** Creates a token without logprobs, embedding or compute time. */
         public Token(SessionId session, int epoch, int position, int token) {
-            this(session, epoch, position, token, List.of(), List.of(), 0);
+            this(
+                    session,
+                    epoch,
+                    position,
+                    token,
+                    List.of(),
+                    List.of(),
+                    0,
+                    Draft.NONE,
+                    MtpDrafts.NONE);
         }
     }
 

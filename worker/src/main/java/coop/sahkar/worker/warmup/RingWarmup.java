@@ -12,11 +12,13 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.RingMessage;
 import coop.sahkar.worker.boundarylog.LogStorage;
+import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationSink;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.ring.AddressedMessage;
 import coop.sahkar.worker.ring.Delivery;
@@ -160,11 +162,15 @@ public final class RingWarmup {
                         Sampling.builder().seed(number).build(),
                         prompt,
                         new int[0],
+                        0,
                         GENERATION_TOKENS,
                         new TextAssembler(vocabulary, List.of(), 0),
                         new TokenCounter(),
                         EPOCH,
-                        0));
+                        0,
+                        new Drafter(),
+                        PromptImages.none(),
+                        false));
     }
 
     /** One of the two in-process workers. */

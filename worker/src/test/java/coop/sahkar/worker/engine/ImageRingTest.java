@@ -9,6 +9,7 @@ import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.FakeStage;
@@ -85,7 +86,7 @@ class ImageRingTest {
             GenerationStart text = Routes.start(ticket, seed, prompt, MAX_TOKENS, sink);
             unreleased++;
             ring.start(
-                    new GenerationStart(
+                    GenerationStartFixture.of(
                             ticket,
                             text.sampling(),
                             prompt,

@@ -9,6 +9,7 @@ import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.stage.FakeStage;
 import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.Routes;
@@ -127,7 +128,7 @@ class MtpRingTest {
         GenerationStart start =
                 Routes.start(Routes.ticket(1, 1, route, 256), seed, PROMPT, MAX_TOKENS, sink);
         ring.start(
-                new GenerationStart(
+                GenerationStartFixture.of(
                         start.ticket(),
                         start.sampling(),
                         PROMPT,

@@ -9,6 +9,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.stage.Routes;
 import java.util.ArrayList;
 import java.util.List;
@@ -60,7 +61,7 @@ class PreemptionFuzzTest {
             int[] committed = tokens.stream().mapToInt(Integer::intValue).toArray();
             GenerationStart start = Routes.start(ticket, seed, prompt, committed, MAX_TOKENS, sink);
             ring.start(
-                    new GenerationStart(
+                    GenerationStartFixture.of(
                             ticket,
                             start.sampling(),
                             prompt,

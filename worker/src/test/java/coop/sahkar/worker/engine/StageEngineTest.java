@@ -10,7 +10,7 @@ import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.StageStats;
-import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -318,7 +318,7 @@ class StageEngineTest {
         var ticket = Routes.ticket(1, 1, Routes.even(1), 120);
         var text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
         head.start(
-                new GenerationStart(
+                GenerationStartFixture.of(
                         ticket, Routes.sampling(3), PROMPT, new int[0], 5, text, sink, 1, 60_000));
         soon().until(() -> head.stats().cachedSessions() == 1);
 

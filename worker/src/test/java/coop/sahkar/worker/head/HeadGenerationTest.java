@@ -29,7 +29,7 @@ class HeadGenerationTest {
     private HeadGeneration generation(int[] committed, int maxTokens, List<String> stops) {
         TextAssembler text = new TextAssembler(new LetterVocabulary(), stops, committed.length);
         GenerationStart start =
-                new GenerationStart(
+                GenerationStartFixture.of(
                         TICKET, Routes.sampling(1), PROMPT, committed, maxTokens, text, sink, 1, 0);
         HeadGeneration generation =
                 new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, 1, micros(0));
@@ -82,7 +82,7 @@ class HeadGenerationTest {
         int[] received = {1};
         TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), received.length);
         GenerationStart reconnected =
-                new GenerationStart(
+                GenerationStartFixture.of(
                         TICKET, Routes.sampling(1), PROMPT, received, 9, text, sink, 1, 0);
         HeadGeneration generation =
                 new HeadGeneration(
@@ -140,7 +140,7 @@ class HeadGenerationTest {
         onToken(generation, 10, 1, micros(300));
         onToken(generation, 11, 0, micros(500));
         assertThat(sink.text.toString()).isEqualTo("A");
-        assertThat(sink.end).isEqualTo(new GenerationEnd(false, 10, 2, 300, 200, 0, 0, 0));
+        assertThat(sink.end).isEqualTo(GenerationEndFixture.of(false, 10, 2, 300, 200, 0, 0, 0));
         assertThat(generation.isDone()).isTrue();
         assertThat(generation.nextChunk(0, micros(0))).isNull();
     }
@@ -149,7 +149,7 @@ class HeadGenerationTest {
     void aStopTokenEndsTheGeneration() {
         TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
         GenerationStart start =
-                new GenerationStart(
+                GenerationStartFixture.of(
                         TICKET,
                         SamplingAdapter.fromWire(
                                 SamplingMessage.newBuilder().addStopTokens(3).build()),
@@ -208,14 +208,14 @@ class HeadGenerationTest {
     @Test
     void committedTokensCanAlreadyReachMaxTokens() {
         generation(new int[] {5, 6}, 2, List.of());
-        assertThat(sink.end).isEqualTo(new GenerationEnd(true, 10, 2, 0, 0, 0, 0, 0));
+        assertThat(sink.end).isEqualTo(GenerationEndFixture.of(true, 10, 2, 0, 0, 0, 0, 0));
         assertThat(sink.tokens).isEmpty();
     }
 
     @Test
     void committedTokensCanAlreadyEndWithEos() {
         generation(new int[] {5, 0}, 9, List.of());
-        assertThat(sink.end).isEqualTo(new GenerationEnd(false, 10, 2, 0, 0, 0, 0, 0));
+        assertThat(sink.end).isEqualTo(GenerationEndFixture.of(false, 10, 2, 0, 0, 0, 0, 0));
     }
 
     @Test
@@ -282,7 +282,7 @@ class HeadGenerationTest {
         int[] prompt = {1, 2, 3, 4, 5, 1, 2, 3, 4, 5, 1, 2, 3, 4, 5, 1, 2, 3, 4, 5};
         TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
         GenerationStart start =
-                new GenerationStart(
+                GenerationStartFixture.of(
                         TICKET, Routes.sampling(1), prompt, NONE, maxTokens, text, sink, 1, 0);
         HeadGeneration generation =
                 new HeadGeneration(

@@ -28,7 +28,7 @@ import coop.sahkar.proto.v1.TextBias;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.head.ByteVocabulary;
-import coop.sahkar.worker.head.GenerationEnd;
+import coop.sahkar.worker.head.GenerationEndFixture;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.prompt.ChatTemplate;
@@ -278,7 +278,7 @@ final class HeadServiceTest {
         assertThat(ring.directory().sessionCount()).isEqualTo(1);
         start.sink().onPrefill(3);
         start.sink().onDelta(3, new int[] {'y', 'o'}, start.assembler().accept('y'));
-        start.sink().onFinished(new GenerationEnd(true, 3, 2, 10, 20, 0, 0, 0));
+        start.sink().onFinished(GenerationEndFixture.of(true, 3, 2, 10, 20, 0, 0, 0));
         await().until(() -> events.completed);
         assertThat(events.received.stream().map(GenerationEvent::getEventCase))
                 .containsExactly(
@@ -304,7 +304,7 @@ final class HeadServiceTest {
         start.sink().onPrefill(2);
         start.sink().onAlive(1, 3);
         time.advance(Duration.ofMillis(10 * HeadService.HEARTBEAT_MILLIS));
-        start.sink().onFinished(new GenerationEnd(true, 3, 0, 10, 20, 0, 0, 0));
+        start.sink().onFinished(GenerationEndFixture.of(true, 3, 0, 10, 20, 0, 0, 0));
         await().until(() -> events.completed);
 
         assertThat(events.received.subList(1, 3)).containsOnly(GenerationEvents.heartbeat(0, 0, 0));
@@ -544,7 +544,7 @@ final class HeadServiceTest {
         assertThat(second.received.getLast().getFailed().getProblem().getMessage())
                 .contains("already");
         assertThat(ring.directory().sessionCount()).isEqualTo(1);
-        start.sink().onFinished(new GenerationEnd(false, 2, 1, 1, 1, 0, 0, 0));
+        start.sink().onFinished(GenerationEndFixture.of(false, 2, 1, 1, 1, 0, 0, 0));
         await().until(() -> first.completed);
         assertThat(first.received.getLast().hasFinished()).isTrue();
     }
@@ -590,7 +590,7 @@ final class HeadServiceTest {
         for (int i = 0; i < count; i++) {
             start.sink().onDelta(2 + i, new int[] {i % 256}, piece);
         }
-        start.sink().onFinished(new GenerationEnd(false, 2, count, 1, 1, 0, 0, 0));
+        start.sink().onFinished(GenerationEndFixture.of(false, 2, count, 1, 1, 0, 0, 0));
         await().until(() -> events.completed);
         int tokens = 0;
         int bytes = 0;

@@ -21,6 +21,7 @@ import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -133,7 +134,7 @@ class GoldenRingTest {
                         Long.MAX_VALUE,
                         1);
         TextAssembler text = new TextAssembler(models.getFirst().vocabulary(), List.of(), 0);
-        return new GenerationStart(
+        return GenerationStartFixture.of(
                 new SealedTicket(ticket, new byte[0], new byte[0], "key"),
                 TestModels.greedy(),
                 prompt,

@@ -23,7 +23,7 @@ import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
-import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -227,7 +227,7 @@ class PipelinedRingTest {
                 .iterator()
                 .next()
                 .start(
-                        new GenerationStart(
+                        GenerationStartFixture.of(
                                 new SealedTicket(ticket, new byte[0], new byte[0], ""),
                                 sampling,
                                 PROMPT,

@@ -21,7 +21,7 @@ import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
-import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.ring.SamplingAdapter;
@@ -151,7 +151,7 @@ class TailReplacementTest {
             SteppedEngine head = Objects.requireNonNull(engines.get(HEAD));
             assertThat(
                             head.start(
-                                    new GenerationStart(
+                                    GenerationStartFixture.of(
                                             ticket(1, TAIL),
                                             SamplingAdapter.fromWire(wire.build())
                                                     .startingAt(prompt().length),

@@ -16,6 +16,7 @@ import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.Links;
+import coop.sahkar.worker.stage.MtpDrafts;
 import coop.sahkar.worker.stage.SharedPrefix;
 import coop.sahkar.worker.stage.StageMessage;
 import java.net.InetAddress;
@@ -43,7 +44,17 @@ final class RingTest {
             middle.send(tail, Pool.frames(Pool.frame(ticket, 0, 3)));
             await().until(() -> tail.inbox.messages.size() == 2);
             var progress = new StageMessage.Progress(id, 1, 2);
-            var token = new StageMessage.Token(id, 1, 3, 42, List.of(), List.of(), 12_000);
+            var token =
+                    new StageMessage.Token(
+                            id,
+                            1,
+                            3,
+                            42,
+                            List.of(),
+                            List.of(),
+                            12_000,
+                            StageMessage.Draft.NONE,
+                            MtpDrafts.NONE);
             var tokens = new StageMessage.Tokens(List.of(token));
             var resendRequest = new StageMessage.ResendRequest(id, 1, 1);
             var failed =

@@ -9,6 +9,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.warmup.LetterVocabulary;
 import java.util.ArrayList;
@@ -79,7 +80,7 @@ public final class Routes {
             int maxTokens,
             RecordingSink sink) {
         TextAssembler text = new TextAssembler(new LetterVocabulary(), List.of(), committed.length);
-        return new GenerationStart(
+        return GenerationStartFixture.of(
                 ticket, sampling(seed), prompt, committed, maxTokens, text, sink, 1, 0);
     }
 

@@ -107,7 +107,8 @@ class InvitationRoutesTest {
     void existingAndReservedNamesAreRefusedWithoutUsingTheLink() {
         ok("POST", "/v1/keys", HOST, Map.of("account", "Asha.Devi"));
         fixture.pool.log.propose(
-                new RegisterWorker(new WorkerRecord("w1", "h:1", "", "", 1, 1, 1, 1, "chitra")));
+                new RegisterWorker(
+                        new WorkerRecord("w1", "h:1", "", "", 1, 1, 1, 1, "chitra", "")));
         String secret = invite(HOST, 1);
         assertThat(List.of("asha devi", "Chitra", "Commons", "operator-of-the-host", "admin"))
                 .allMatch(name -> code(signUp(name, secret)).equals("name_taken"));

@@ -660,7 +660,17 @@ class OperatorAbuseTest {
         adopt("recall", OPERATOR);
 
         ApiKey late =
-                new ApiKey("late", hash, asha, "", now, 0, Optional.empty(), omar)
+                new ApiKey(
+                                "late",
+                                hash,
+                                asha,
+                                "",
+                                now,
+                                0,
+                                Optional.empty(),
+                                omar,
+                                List.of(),
+                                List.of())
                         .withIssuers(List.of(omar));
         for (Actor actor :
                 List.of(new Actor(omar, "", "", now), new Actor(asha, "", "", now, omar))) {

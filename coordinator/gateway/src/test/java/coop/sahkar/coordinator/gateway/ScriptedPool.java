@@ -19,6 +19,7 @@ import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -239,7 +240,10 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         List.of(),
                         current.session(),
                         query.epoch() - 1,
-                        ""));
+                        "",
+                        Map.of(),
+                        List.of(),
+                        KvTerms.FIXED));
     }
 
     @Override

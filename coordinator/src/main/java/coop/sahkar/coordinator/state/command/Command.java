@@ -284,18 +284,7 @@ public sealed interface Command {
             String keyHash,
             long atMillis,
             Optional<SigningKey> signingKey)
-            implements Command {
-        /** Creates a sign-up without a signing key. */
-        public SignUp(
-                String invitationHash,
-                String accountId,
-                String name,
-                String keyId,
-                String keyHash,
-                long atMillis) {
-            this(invitationHash, accountId, name, keyId, keyHash, atMillis, Optional.empty());
-        }
-    }
+            implements Command {}
 
     /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}

@@ -155,7 +155,9 @@ final class DeviceRules {
                                         signed.atMillis(),
                                         0,
                                         Optional.of(operator ? Role.OPERATOR : Role.MEMBER),
-                                        "")
+                                        "",
+                                        List.of(),
+                                        List.of())
                                 .withIssuers(operator ? sponsors(state, account) : List.of()),
                         limit)
                 .then(signed.entry(EntryType.API_KEY_RECOVERED).put("key", id)::appendTo);

@@ -171,7 +171,9 @@ public final class SignupRules {
                         signUp.atMillis(),
                         0,
                         Optional.of(role),
-                        "");
+                        "",
+                        List.of(),
+                        List.of());
         RuleResult result = AccountRules.addKey(StateChange.withAccounts(state, registry), key);
         Optional<SigningKey> device =
                 signUp.signingKey().filter(_ -> role.votes() && state.governance().hasRecord());

@@ -36,8 +36,6 @@ import java.util.function.UnaryOperator;
  * API keys, and nothing is recorded.
  */
 public final class VoteRules {
-    /** The maximum length of a proposal's rationale. */
-
     /** The maximum number of settings per proposal. */
     public static final int MAX_CHANGES = 32;
 

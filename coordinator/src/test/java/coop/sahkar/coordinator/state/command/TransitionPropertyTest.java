@@ -70,6 +70,7 @@ import coop.sahkar.governance.Tier;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.governance.vote.Statement;
@@ -416,7 +417,7 @@ public class TransitionPropertyTest {
 
     private static SignUp signUp(Random random) {
         int key = random.nextInt(30);
-        return new SignUp(
+        return SignUpFixture.of(
                 "%064x".formatted(random.nextInt(6)),
                 "acct-" + random.nextInt(20),
                 "n" + random.nextInt(20),
@@ -453,7 +454,8 @@ public class TransitionPropertyTest {
                         ? Optional.empty()
                         : Optional.of(List.of(Role.values()).get(number % 3));
         String hash = "%064x".formatted(number);
-        return new ApiKey("key-" + number, hash, account, "l", number, 0, role, "");
+        return new ApiKey(
+                "key-" + number, hash, account, "l", number, 0, role, "", List.of(), List.of());
     }
 
     private static DailyUsage dayUsage(Random random) {
@@ -483,6 +485,8 @@ public class TransitionPropertyTest {
                 9,
                 state.assembly().rules(),
                 new TreeMap<>(),
+                Optional.empty(),
+                Motion.POLICY,
                 Optional.empty());
     }
 

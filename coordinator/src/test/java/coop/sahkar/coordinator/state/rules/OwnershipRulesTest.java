@@ -15,7 +15,7 @@ import coop.sahkar.coordinator.state.command.Command.EnrolNode;
 import coop.sahkar.coordinator.state.command.Command.IssueToken;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.Command.Setting;
-import coop.sahkar.coordinator.state.command.Command.SignUp;
+import coop.sahkar.coordinator.state.command.SignUpFixture;
 import coop.sahkar.proto.tls.Role;
 import java.util.List;
 import java.util.Optional;
@@ -33,7 +33,7 @@ class OwnershipRulesTest {
     void signUpAGuest() {
         log.raiseFeatureLevel();
         accept(OPEN_SIGNUP);
-        accept(new SignUp("", GUEST, "asha", "key-1", hash(0), 1));
+        accept(SignUpFixture.of("", GUEST, "asha", "key-1", hash(0), 1));
     }
 
     @Test
@@ -44,7 +44,7 @@ class OwnershipRulesTest {
             assertThat(enrol(worker)).isEmpty();
             accept(
                     new RegisterWorker(
-                            new WorkerRecord("w" + worker, "h:1", "", "", 1, 1, 1, 1, "bela")));
+                            new WorkerRecord("w" + worker, "h:1", "", "", 1, 1, 1, 1, "bela", "")));
         }
         issue(3, GUEST);
         assertThat(log.state().accountOf("w1")).isEqualTo("asha");

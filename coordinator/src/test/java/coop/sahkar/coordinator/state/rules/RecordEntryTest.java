@@ -20,6 +20,7 @@ import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
+import coop.sahkar.coordinator.state.command.SignUpFixture;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
@@ -207,7 +208,7 @@ class RecordEntryTest {
     private void accounts() {
         addAccount("bela", Role.MEMBER);
         act(new Command.CreateInvitation(invitation("inv-1", "link")));
-        apply(new Command.SignUp(hash("link"), "chen", "chen", "chen", hash("chen"), now));
+        apply(SignUpFixture.of(hash("link"), "chen", "chen", "chen", hash("chen"), now));
         act(new Command.RevokeInvitation("inv-1"));
         act(new Command.ChangeAccount("bot", "bot", Optional.of(Role.SERVICE), "", now));
         act(new Command.ChangeAccount("", "bot", Optional.of(Role.GUEST), "anonymous", now));
@@ -303,7 +304,9 @@ class RecordEntryTest {
                                 now,
                                 0,
                                 Optional.of(Role.MEMBER),
-                                "asha")));
+                                "asha",
+                                List.of(),
+                                List.of())));
         apply(new Command.RegisterSigningKey("issued", device.key(), true, now));
         adopt(
                 "p4",

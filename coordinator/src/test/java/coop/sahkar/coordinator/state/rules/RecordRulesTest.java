@@ -13,6 +13,7 @@ import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.VotingRules;
 import java.util.List;
@@ -69,6 +70,8 @@ class RecordRulesTest {
                                 2,
                                 VotingRules.DEFAULT,
                                 new TreeMap<>(),
+                                Optional.empty(),
+                                Motion.POLICY,
                                 Optional.empty())));
         accept(new Command.CastVote("p1", "asha", true, 3));
         use(1);

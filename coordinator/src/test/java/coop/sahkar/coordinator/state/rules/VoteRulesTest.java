@@ -19,6 +19,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.governance.vote.Proposal.Outcome;
@@ -117,7 +118,17 @@ class VoteRulesTest {
 
     private static ApiKey key(String name, String account, Role role) {
         String hash = "%064x".formatted(name.hashCode());
-        return new ApiKey("key-" + name, hash, account, "", 1, 0, Optional.of(role), "");
+        return new ApiKey(
+                "key-" + name,
+                hash,
+                account,
+                "",
+                1,
+                0,
+                Optional.of(role),
+                "",
+                List.of(),
+                List.of());
     }
 
     @Test
@@ -149,6 +160,8 @@ class VoteRulesTest {
                 OPENED,
                 log.state().assembly().rules(),
                 new TreeMap<>(),
+                Optional.empty(),
+                Motion.POLICY,
                 Optional.empty());
     }
 

@@ -3,14 +3,18 @@ package coop.sahkar.deploy.lab.simulate;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.placement.Distances;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.TestDefaults;
@@ -23,6 +27,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.LongStream;
@@ -330,15 +335,21 @@ class SimulationTest {
                                         seen.unreported(),
                                         seen.reach(),
                                         seen.endpoint(),
-                                        seen.multiStage(),
                                         List.of(),
-                                        0)));
+                                        0,
+                                        GpuMemory.NONE,
+                                        seen.multiStage()
+                                                ? WorkerTraits.of(Capability.SEVERAL_STAGES)
+                                                : WorkerTraits.NONE)));
         return new PlacementSnapshot(
                 snapshot.state(),
                 presence,
                 snapshot.modelsWithoutSource(),
                 snapshot.isLeader(),
-                snapshot.nowMillis());
+                snapshot.nowMillis(),
+                Distances.NONE,
+                snapshot.nowMillis(),
+                new TreeSet<>());
     }
 
     @Test

@@ -18,6 +18,10 @@ import org.jspecify.annotations.Nullable;
  * @param joined true if it joined an existing pool, false if it founded one
  */
 public record Identity(String id, UUID groupId, boolean joined) {
+    /** The Raft group of pools that have not generated their own id. */
+    public static final UUID DEFAULT_GROUP =
+            UUID.nameUUIDFromBytes("sahkar pool".getBytes(StandardCharsets.US_ASCII));
+
     private static final String HEADER = "sahkar coordinator 1";
     private static final String GROUP_PREFIX = "group ";
     private static final String JOINED = "joined";
@@ -59,7 +63,7 @@ public record Identity(String id, UUID groupId, boolean joined) {
                 .filter(line -> line.startsWith(GROUP_PREFIX))
                 .map(line -> UUID.fromString(line.substring(GROUP_PREFIX.length())))
                 .findFirst()
-                .orElse(DefaultGroup.ID);
+                .orElse(DEFAULT_GROUP);
     }
 
     private static CoordinatorException invalidDirectory(

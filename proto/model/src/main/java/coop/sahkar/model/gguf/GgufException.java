@@ -24,11 +24,6 @@ public final class GgufException extends IOException {
         this.truncated = truncated;
     }
 
-    public GgufException(String message, Throwable cause) {
-        super(message, cause);
-        this.truncated = false;
-    }
-
     /** True if the data was valid up to its last byte, but more was needed. */
     boolean isTruncated() {
         return truncated;

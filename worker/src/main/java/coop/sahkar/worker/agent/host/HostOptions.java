@@ -32,20 +32,6 @@ public record HostOptions(
         Optional<String> imageProblem,
         long drainMillis,
         Backoff retry) {
-    /** Creates options for a machine without GPUs. */
-    public HostOptions(
-            long lentBytes, int threads, int maxSequences, long drainMillis, Backoff retry) {
-        this(
-                lentBytes,
-                () -> 0,
-                threads,
-                maxSequences,
-                true,
-                true,
-                Optional.empty(),
-                drainMillis,
-                retry);
-    }
 
     /** Returns the total lent memory, host and GPU. */
     long lentBytes() {

@@ -116,7 +116,8 @@ public final class BatchOutputReader {
                 session.logprobs(row, token),
                 session.wantsEmbedding() ? embedding(row) : List.of(),
                 computedMicros,
-                draft);
+                draft,
+                MtpDrafts.NONE);
     }
 
     private List<Float> embedding(int row) {

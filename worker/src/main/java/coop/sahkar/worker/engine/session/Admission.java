@@ -26,10 +26,6 @@ public final class Admission {
         draining = true;
     }
 
-    public boolean isDraining() {
-        return draining;
-    }
-
     /** True if the route's stage at {@code index} matches this stage's span and model size. */
     public static boolean serves(Ticket ticket, int index, StageShape shape) {
         return index >= 0

@@ -136,7 +136,17 @@ class ShardHostTest {
     }
 
     private ShardHost host(long lentBytes) throws IOException {
-        HostOptions options = new HostOptions(lentBytes, 1, 4, 1000, new Backoff(1000, 1000));
+        HostOptions options =
+                new HostOptions(
+                        lentBytes,
+                        () -> 0,
+                        1,
+                        4,
+                        true,
+                        true,
+                        Optional.empty(),
+                        1000,
+                        new Backoff(1000, 1000));
         ShardStore store =
                 new ShardStore(
                         TensorStore.open(directory.resolve("store"), 1L << 30, time),

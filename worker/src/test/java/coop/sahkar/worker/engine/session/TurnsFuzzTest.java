@@ -13,6 +13,7 @@ import coop.sahkar.worker.engine.SpareRouting;
 import coop.sahkar.worker.engine.StageCore;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.GenerationStartFixture;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.Routes;
 import java.util.ArrayList;
@@ -652,7 +653,7 @@ class TurnsFuzzTest {
                         MAX_TOKENS,
                         sink);
         ring.start(
-                new GenerationStart(
+                GenerationStartFixture.of(
                         start.ticket(),
                         start.sampling(),
                         start.prompt(),

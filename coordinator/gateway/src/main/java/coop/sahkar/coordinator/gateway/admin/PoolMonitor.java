@@ -214,10 +214,6 @@ public final class PoolMonitor implements AutoCloseable {
         return response;
     }
 
-    int subscriberCount() {
-        return subscribers.size();
-    }
-
     private void tick() {
         if (subscribers.isEmpty() && ticks++ % IDLE_POLL_FACTOR != 0) {
             recordActivity();

@@ -26,6 +26,7 @@ import io.grpc.Status;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -109,7 +110,10 @@ public final class AuditClient implements ProbeRunner {
                                 prefer.stream().map(PreferredStage::required).toList(),
                                 null,
                                 0,
-                                "")
+                                "",
+                                Map.of(),
+                                List.of(),
+                                KvTerms.FIXED)
                         .withKv(new KvTerms(RequestRules.estimatePromptTokens(request), 1, 0));
         return switch (AdmissionController.selectRoute(runner.pool().routes(), routeRequest)) {
             case RouteResult.Found(var route) -> ask(route.ticket(), request, logprobs);

@@ -38,15 +38,6 @@ public final class OpenAiFormat implements ApiFormat {
     private CompletionJson completionJson;
 
     /**
-     * Creates a format without progress events.
-     *
-     * @param rules how to recognize tool calls; null if there are no tools
-     */
-    public OpenAiFormat(CompletionJson completionJson, int choices, @Nullable CallRules rules) {
-        this(completionJson, choices, rules, false, null, null);
-    }
-
-    /**
      * Creates a format in which each choice may have its own prompt.
      *
      * @param progressEvents the source of progress events; null for none

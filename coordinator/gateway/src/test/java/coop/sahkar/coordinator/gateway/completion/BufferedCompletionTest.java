@@ -8,7 +8,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.openai.CompletionJson;
-import coop.sahkar.coordinator.gateway.openai.OpenAiFormat;
+import coop.sahkar.coordinator.gateway.openai.OpenAiFormatFixture;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Started;
@@ -24,7 +24,7 @@ class BufferedCompletionTest {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
             BufferedCompletion completion =
                     new BufferedCompletion(
-                            new OpenAiFormat(
+                            OpenAiFormatFixture.of(
                                     new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null),
                             GatewayTimeouts.DEFAULT,
                             new CompletionHeaders(null, "messages"),

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.linecorp.armeria.common.HttpData;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.openai.CompletionJson;
-import coop.sahkar.coordinator.gateway.openai.OpenAiFormat;
+import coop.sahkar.coordinator.gateway.openai.OpenAiFormatFixture;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.CallSyntaxMessage;
@@ -72,7 +72,7 @@ class ResumableFormatTest {
         CompletionJson shape = new CompletionJson(true, "chatcmpl-1", 1, "m", true);
         CallRules rules = new CallRules(Set.of("look"), true);
         return new ResumableFormat(
-                new OpenAiFormat(shape, 1, rules), _ -> "mark", () -> 5_000, seen);
+                OpenAiFormatFixture.of(shape, 1, rules), _ -> "mark", () -> 5_000, seen);
     }
 
     /** The events for a completion that arrives in these pieces, up to the first error. */

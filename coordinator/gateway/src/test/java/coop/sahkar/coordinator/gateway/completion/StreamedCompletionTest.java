@@ -7,7 +7,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.openai.CompletionJson;
-import coop.sahkar.coordinator.gateway.openai.OpenAiFormat;
+import coop.sahkar.coordinator.gateway.openai.OpenAiFormatFixture;
 import coop.sahkar.testing.ManualTime;
 import java.time.Duration;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -21,7 +21,8 @@ class StreamedCompletionTest {
             long waitedMillis, long silentMillis, int status, boolean pinged) {
         try (ManualTime time = new ManualTime()) {
             ApiFormat format =
-                    new OpenAiFormat(new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null);
+                    OpenAiFormatFixture.of(
+                            new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null);
             StreamedCompletion completion =
                     new StreamedCompletion(
                             format,

@@ -4,7 +4,6 @@ import java.util.Map;
 
 /** Adds subcommands from another module; found through {@link java.util.ServiceLoader}. */
 public interface CommandProvider {
-    /** The heading under which {@code sahkar --help} lists the commands. */
 
     /** The picocli command classes by name. */
     Map<String, Class<?>> commands();

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Limit;
+import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Model.CommandSpec;
@@ -217,12 +218,14 @@ final class LimitOptions {
         return applyTo(controls);
     }
 
+    /** Checks a value of the {@link Limit} after which its subclass is named. */
     private abstract static class Checked implements ITypeConverter<String> {
-        private final Limit limit;
-
-        Checked(Limit limit) {
-            this.limit = limit;
-        }
+        private final Limit limit =
+                Limit.valueOf(
+                        getClass()
+                                .getSimpleName()
+                                .replaceAll("\\B(?=[A-Z])", "_")
+                                .toUpperCase(Locale.ROOT));
 
         @Override
         public String convert(String text) {
@@ -235,105 +238,37 @@ final class LimitOptions {
         }
     }
 
-    private static final class Memory extends Checked {
-        Memory() {
-            super(Limit.MEMORY);
-        }
-    }
+    private static final class Memory extends Checked {}
 
-    private static final class Vram extends Checked {
-        Vram() {
-            super(Limit.VRAM);
-        }
-    }
+    private static final class Vram extends Checked {}
 
-    private static final class Gpu extends Checked {
-        Gpu() {
-            super(Limit.GPU);
-        }
-    }
+    private static final class Gpu extends Checked {}
 
-    private static final class Threads extends Checked {
-        Threads() {
-            super(Limit.THREADS);
-        }
-    }
+    private static final class Threads extends Checked {}
 
-    private static final class Disk extends Checked {
-        Disk() {
-            super(Limit.DISK);
-        }
-    }
+    private static final class Disk extends Checked {}
 
-    private static final class LogDisk extends Checked {
-        LogDisk() {
-            super(Limit.LOG_DISK);
-        }
-    }
+    private static final class LogDisk extends Checked {}
 
-    private static final class CacheDisk extends Checked {
-        CacheDisk() {
-            super(Limit.CACHE_DISK);
-        }
-    }
+    private static final class CacheDisk extends Checked {}
 
-    private static final class Upload extends Checked {
-        Upload() {
-            super(Limit.UPLOAD);
-        }
-    }
+    private static final class Upload extends Checked {}
 
-    private static final class MonthlyTraffic extends Checked {
-        MonthlyTraffic() {
-            super(Limit.MONTHLY_TRAFFIC);
-        }
-    }
+    private static final class MonthlyTraffic extends Checked {}
 
-    private static final class Hours extends Checked {
-        Hours() {
-            super(Limit.HOURS);
-        }
-    }
+    private static final class Hours extends Checked {}
 
-    private static final class WhenIdle extends Checked {
-        WhenIdle() {
-            super(Limit.WHEN_IDLE);
-        }
-    }
+    private static final class WhenIdle extends Checked {}
 
-    private static final class OnBattery extends Checked {
-        OnBattery() {
-            super(Limit.ON_BATTERY);
-        }
-    }
+    private static final class OnBattery extends Checked {}
 
-    private static final class UnloadIdle extends Checked {
-        UnloadIdle() {
-            super(Limit.UNLOAD_IDLE);
-        }
-    }
+    private static final class UnloadIdle extends Checked {}
 
-    private static final class Name extends Checked {
-        Name() {
-            super(Limit.NAME);
-        }
-    }
+    private static final class Name extends Checked {}
 
-    private static final class GpuCards extends Checked {
-        GpuCards() {
-            super(Limit.GPU_CARDS);
-        }
-    }
+    private static final class GpuCards extends Checked {}
 
-    private static final class KeepAwake extends Checked {
-        KeepAwake() {
-            super(Limit.KEEP_AWAKE);
-        }
-    }
+    private static final class KeepAwake extends Checked {}
 
-    private static final class AutoUpgrade extends Checked {
-        AutoUpgrade() {
-            super(Limit.AUTO_UPGRADE);
-        }
-    }
+    private static final class AutoUpgrade extends Checked {}
 }

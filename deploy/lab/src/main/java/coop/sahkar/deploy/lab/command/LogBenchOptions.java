@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.command;
 
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
@@ -7,13 +8,9 @@ import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.load.LogBench;
 import coop.sahkar.deploy.lab.load.LogReport;
 import java.io.IOException;
-import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** The options and runner of {@code sahkar bench --log}, the Raft log benchmark. */
@@ -61,23 +58,7 @@ final class LogBenchOptions {
         } catch (LogUnavailableException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         } finally {
-            Files.walkFileTree(folder, new DeletingVisitor());
-        }
-    }
-
-    private static final class DeletingVisitor extends SimpleFileVisitor<Path> {
-        @Override
-        public FileVisitResult visitFile(Path file, BasicFileAttributes attributes)
-                throws IOException {
-            Files.delete(file);
-            return FileVisitResult.CONTINUE;
-        }
-
-        @Override
-        public FileVisitResult postVisitDirectory(Path folder, @Nullable IOException failure)
-                throws IOException {
-            Files.delete(folder);
-            return FileVisitResult.CONTINUE;
+            FileTrees.delete(folder);
         }
     }
 }

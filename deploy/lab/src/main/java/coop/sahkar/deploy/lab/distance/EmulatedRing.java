@@ -18,6 +18,7 @@ import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationSink;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.ring.LinkEstimate;
@@ -177,7 +178,9 @@ public final class EmulatedRing {
                         sink,
                         1,
                         0,
-                        drafts));
+                        drafts,
+                        PromptImages.none(),
+                        false));
         head.wakeUp(0);
     }
 

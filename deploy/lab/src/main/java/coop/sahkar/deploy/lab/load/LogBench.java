@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.lab.load;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.base.datafolder.DefaultGroup;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.raft.RaftNode;
@@ -108,7 +108,7 @@ public final class LogBench implements AutoCloseable {
 
     private RatisLog start(RaftNode.Address self, List<RaftNode.Address> peers, Path folder) {
         return RatisLog.start(
-                new RaftNode(DefaultGroup.ID, self, peers, false),
+                new RaftNode(Identity.DEFAULT_GROUP, self, peers, false),
                 folder.resolve(self.id()),
                 () -> new CommandId(1, ids.incrementAndGet()),
                 START_MILLIS,
@@ -310,7 +310,9 @@ public final class LogBench implements AutoCloseable {
                 16 * GIGA,
                 20 * GIGA,
                 4,
-                atMillis);
+                atMillis,
+                "",
+                "");
     }
 
     private static ModelManifest model() {

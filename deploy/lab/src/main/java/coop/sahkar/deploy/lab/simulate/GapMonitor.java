@@ -2,11 +2,18 @@ package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.placement.Distances;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
+import coop.sahkar.coordinator.state.Cluster;
+import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.Governance;
+import coop.sahkar.governance.ledger.Ledger;
+import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.SortedMap;
@@ -121,6 +128,12 @@ final class GapMonitor {
                         state.models(),
                         Placement.EMPTY,
                         state.ticketKeys(),
+                        AccountRegistry.EMPTY,
+                        Ledger.EMPTY,
+                        Cluster.EMPTY,
+                        Membership.EMPTY,
+                        ProposalRegistry.EMPTY,
+                        Governance.EMPTY,
                         List.of());
         var presence = new Liveness(() -> fresh, leases, world::nowMillis).snapshot();
         PlacementController decision = new PlacementController();
@@ -128,7 +141,15 @@ final class GapMonitor {
             long millis = world.nowMillis() + round * PLANNER_QUIET_MILLIS;
             var _ =
                     decision.decide(
-                            new PlacementSnapshot(fresh, presence, new TreeSet<>(), false, millis));
+                            new PlacementSnapshot(
+                                    fresh,
+                                    presence,
+                                    new TreeSet<>(),
+                                    false,
+                                    millis,
+                                    Distances.NONE,
+                                    millis,
+                                    new TreeSet<>()));
         }
         return decision.shortfalls();
     }
@@ -142,7 +163,9 @@ final class GapMonitor {
                 (long) (w.memoryBytes() * USABLE_MEMORY_FRACTION),
                 w.decodeBytesPerSecond(),
                 w.threads(),
-                w.registeredAtMillis());
+                w.registeredAtMillis(),
+                "",
+                "");
     }
 
     /** Checks, after the faults have stopped, that the placement has stabilized. */

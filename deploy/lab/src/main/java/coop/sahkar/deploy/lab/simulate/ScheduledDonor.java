@@ -153,7 +153,11 @@ final class ScheduledDonor {
                                         0,
                                         0,
                                         0,
-                                        ShardStatus.TokenTimings.UNKNOWN))
+                                        ShardStatus.TokenTimings.UNKNOWN,
+                                        new ShardStatus.RepairStats(0, 0, 0),
+                                        new ShardStatus.PrefixCacheStats(0, 0, 0),
+                                        ShardStatus.Draft.NONE,
+                                        ShardStatus.Projector.NONE))
                         .toList();
         var _ = leases.onReport(id, stream, generation, reported, List.copyOf(onDisk), nowMillis);
     }

@@ -112,7 +112,9 @@ final class VirtualControl {
                 hardware.memoryBytes(),
                 hardware.claimedBytesPerSecond(),
                 1,
-                world.nowMillis());
+                world.nowMillis(),
+                "",
+                "");
     }
 
     void onStreamBroken(ControlPath path, long stream) {

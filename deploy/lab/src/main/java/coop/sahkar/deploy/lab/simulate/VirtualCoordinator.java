@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.placement.Distances;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
@@ -35,6 +36,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /**
  * A simulated coordinator: the production lease, placement and routing code over a log replica.
@@ -177,7 +179,10 @@ final class VirtualCoordinator {
                         liveness.snapshot(),
                         world.publishers().unreachable(),
                         log.isLeader(),
-                        world.nowMillis());
+                        world.nowMillis(),
+                        Distances.NONE,
+                        world.nowMillis(),
+                        new TreeSet<>());
         long plans = placement.plansMade();
         PlanTime startTime = PlanTime.now();
         List<Command> proposals = placement.decide(snapshot);

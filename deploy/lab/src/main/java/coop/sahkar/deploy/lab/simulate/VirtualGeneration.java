@@ -26,7 +26,9 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.head.GenerationStart;
+import coop.sahkar.worker.head.PromptImages;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.warmup.LetterVocabulary;
@@ -264,12 +266,16 @@ final class VirtualGeneration {
                         sampling(request.seed()),
                         request.prompt(),
                         checkpoint.committed().stream().mapToInt(Integer::intValue).toArray(),
+                        checkpoint.committed().size(),
                         request.maxTokens(),
                         new TextAssembler(
                                 new LetterVocabulary(), List.of(), checkpoint.deliveredBytes()),
                         headCall,
                         checkpoint.firstEpoch(),
-                        world.scenario().prefixCacheMillis()));
+                        world.scenario().prefixCacheMillis(),
+                        new Drafter(),
+                        PromptImages.none(),
+                        false));
     }
 
     private static Sampling sampling(long seed) {

@@ -64,7 +64,11 @@ final class VirtualShard {
                 stats == null ? 0 : stats.queuedRows(),
                 isServing() ? decodeMicros : 0,
                 0,
-                ShardStatus.TokenTimings.UNKNOWN);
+                ShardStatus.TokenTimings.UNKNOWN,
+                new ShardStatus.RepairStats(0, 0, 0),
+                new ShardStatus.PrefixCacheStats(0, 0, 0),
+                ShardStatus.Draft.NONE,
+                ShardStatus.Projector.NONE);
     }
 
     private ShardStatus.Phase reportedPhase() {

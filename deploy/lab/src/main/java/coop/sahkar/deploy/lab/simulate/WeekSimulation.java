@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.placement.Distances;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.routing.ModelDemand;
@@ -145,7 +146,9 @@ public final class WeekSimulation implements PlanOutcome {
                                         donor.memoryBytes,
                                         20 * GB,
                                         4,
-                                        now))));
+                                        now,
+                                        "",
+                                        ""))));
     }
 
     /** Publishes the models one after another, and then simulates this many hours of use. */
@@ -209,7 +212,14 @@ public final class WeekSimulation implements PlanOutcome {
         controller
                 .decide(
                         new PlacementSnapshot(
-                                state, liveness.snapshot(), new TreeSet<>(), true, now))
+                                state,
+                                liveness.snapshot(),
+                                new TreeSet<>(),
+                                true,
+                                now,
+                                Distances.NONE,
+                                now,
+                                new TreeSet<>()))
                 .stream()
                 .filter(command -> command instanceof AdoptPlacement)
                 .forEach(this::apply);

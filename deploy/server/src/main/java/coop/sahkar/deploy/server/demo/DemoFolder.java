@@ -1,15 +1,13 @@
 package coop.sahkar.deploy.server.demo;
 
+import coop.sahkar.base.files.FileTrees;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.DirectoryStream;
-import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -59,30 +57,9 @@ public final class DemoFolder implements AutoCloseable {
 
     static void delete(Path folder) {
         try {
-            Files.walkFileTree(folder, new DeletingVisitor());
-        } catch (IOException e) {
+            FileTrees.delete(folder);
+        } catch (IOException | UncheckedIOException e) {
             LOG.debug("cannot remove {}", folder, e);
-        }
-    }
-
-    private static final class DeletingVisitor extends SimpleFileVisitor<Path> {
-        @Override
-        public FileVisitResult visitFile(Path file, BasicFileAttributes attributes)
-                throws IOException {
-            Files.deleteIfExists(file);
-            return FileVisitResult.CONTINUE;
-        }
-
-        @Override
-        public FileVisitResult visitFileFailed(Path file, IOException e) {
-            return FileVisitResult.CONTINUE; // Already deleted, or owned by another user.
-        }
-
-        @Override
-        public FileVisitResult postVisitDirectory(Path visited, @Nullable IOException e)
-                throws IOException {
-            Files.deleteIfExists(visited);
-            return FileVisitResult.CONTINUE;
         }
     }
 }

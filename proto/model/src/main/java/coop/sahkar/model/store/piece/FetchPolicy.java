@@ -23,6 +23,8 @@ public record FetchPolicy(
         int speedCheckAfterMillis,
         int tooSlowFactor) {
 
+    private static final int TOO_SLOW_FACTOR = 4;
+
     /** Defaults for home connections: four parallel pieces, a 20 s stall timeout, five failures. */
     public static final FetchPolicy DEFAULT = builder().build();
 
@@ -55,7 +57,6 @@ public record FetchPolicy(
         private int firstBackoffMillis = 500;
         private int maxBackoffMillis = 15_000;
         private int speedCheckAfterMillis = 3000;
-        private int tooSlowFactor = 4;
 
         private Builder() {}
 
@@ -89,11 +90,6 @@ public record FetchPolicy(
             return this;
         }
 
-        public Builder tooSlowFactor(int value) {
-            tooSlowFactor = value;
-            return this;
-        }
-
         public FetchPolicy build() {
             return new FetchPolicy(
                     parallelism,
@@ -102,7 +98,7 @@ public record FetchPolicy(
                     firstBackoffMillis,
                     maxBackoffMillis,
                     speedCheckAfterMillis,
-                    tooSlowFactor);
+                    TOO_SLOW_FACTOR);
         }
     }
 }

@@ -1,0 +1,42 @@
+package coop.sahkar.coordinator.liveness;
+
+import coop.sahkar.proto.Span;
+
+/** Creates a {@link ShardStatus} with defaults for the fields that a test does not need. */
+public final class ShardStatusFixture {
+    private ShardStatusFixture() {}
+
+    public static ShardStatus of(
+            String modelId,
+            Span span,
+            ShardStatus.Phase phase,
+            long bytesDone,
+            long bytesTotal,
+            String failure,
+            int kvCells,
+            int kvReserved,
+            int sessions,
+            int queuedRows,
+            int decodeMicros,
+            long rowsComputed,
+            ShardStatus.TokenTimings timings) {
+        return new ShardStatus(
+                modelId,
+                span,
+                phase,
+                bytesDone,
+                bytesTotal,
+                failure,
+                kvCells,
+                kvReserved,
+                sessions,
+                queuedRows,
+                decodeMicros,
+                rowsComputed,
+                timings,
+                new ShardStatus.RepairStats(0, 0, 0),
+                new ShardStatus.PrefixCacheStats(0, 0, 0),
+                ShardStatus.Draft.NONE,
+                ShardStatus.Projector.NONE);
+    }
+}
