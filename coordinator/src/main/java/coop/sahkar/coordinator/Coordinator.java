@@ -175,15 +175,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.statusView = createStatusView(latencies);
-        this.members =
-                new MembershipService(
-                        identity,
-                        log,
-                        gateways::shared,
-                        unixMillis,
-                        random,
-                        CertificateAuthority.USUAL_LIFETIME_MILLIS,
-                        time);
+        this.members = createMembership(unixMillis, random);
         this.workerControl =
                 new WorkerControlService(
                         id,
@@ -211,6 +203,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
+    }
+
+    private MembershipService createMembership(LongSupplier unixMillis, SecureRandom random) {
+        long lifetime = CertificateAuthority.USUAL_LIFETIME_MILLIS;
+        return new MembershipService(
+                identity, log, gateways::shared, unixMillis, random, lifetime, time);
     }
 
     private ClusterService createClusterService(LeaseTable leases) {

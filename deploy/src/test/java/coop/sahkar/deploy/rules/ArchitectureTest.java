@@ -75,6 +75,7 @@ class ArchitectureTest {
         "coop.sahkar.model.capacity..",
         "coop.sahkar.model.store..",
         "coop.sahkar.donor..",
+        "coop.sahkar.verifier..",
         "coop.sahkar.coordinator.cluster..",
         "coop.sahkar.coordinator.control..",
         "coop.sahkar.coordinator.gateway..",
@@ -147,7 +148,7 @@ class ArchitectureTest {
                     "coop.sahkar.worker.boundarylog.ReplayFrames",
                     "coop.sahkar.worker.engine.session.FrameRules",
                     "coop.sahkar.worker.engine.session.StageSession",
-                    "coop.sahkar.model.gguf.ModelManifest",
+                    "coop.sahkar.model.gguf.GgufManifest",
                     "coop.sahkar.model.gguf.ShardPlan",
                     "coop.sahkar.worker.prompt.TextAssembler",
                     "coop.sahkar.worker.peers.PeerLatencyTable");

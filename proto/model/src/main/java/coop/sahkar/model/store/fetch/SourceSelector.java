@@ -185,7 +185,7 @@ final class SourceSelector {
                 .filter(state -> !state.missingPieces.contains(piece.name()))
                 .anyMatch(state ->
                         state.bytesPerSecond / (state.activeReads + 1)
-                                > rate * policy.tooSlowFactor());
+                                > rate * FetchPolicy.TOO_SLOW_FACTOR);
     }
 
     private SourceState stateOf(Source source) {

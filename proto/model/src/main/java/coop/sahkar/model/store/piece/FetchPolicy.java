@@ -12,7 +12,6 @@ import coop.sahkar.base.Backoff;
  *     one
  * @param maxBackoffMillis the maximum backoff
  * @param speedCheckAfterMillis how long a read runs before its speed is compared with other sources
- * @param tooSlowFactor a read switches to another source that is this many times faster
  */
 public record FetchPolicy(
         int parallelism,
@@ -20,10 +19,10 @@ public record FetchPolicy(
         int maxFailuresPerSource,
         int firstBackoffMillis,
         int maxBackoffMillis,
-        int speedCheckAfterMillis,
-        int tooSlowFactor) {
+        int speedCheckAfterMillis) {
 
-    private static final int TOO_SLOW_FACTOR = 4;
+    /** A read switches to another source that is this many times faster. */
+    public static final int TOO_SLOW_FACTOR = 4;
 
     /** Defaults for home connections: four parallel pieces, a 20 s stall timeout, five failures. */
     public static final FetchPolicy DEFAULT = builder().build();
@@ -34,8 +33,7 @@ public record FetchPolicy(
                 || maxFailuresPerSource < 1
                 || firstBackoffMillis < 1
                 || maxBackoffMillis < firstBackoffMillis
-                || speedCheckAfterMillis < 1
-                || tooSlowFactor < 2) {
+                || speedCheckAfterMillis < 1) {
             throw new IllegalArgumentException("fetch policy values are out of range");
         }
     }
@@ -97,8 +95,7 @@ public record FetchPolicy(
                     maxFailuresPerSource,
                     firstBackoffMillis,
                     maxBackoffMillis,
-                    speedCheckAfterMillis,
-                    TOO_SLOW_FACTOR);
+                    speedCheckAfterMillis);
         }
     }
 }
