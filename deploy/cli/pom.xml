@@ -12,6 +12,23 @@
     <name>Sahkar cli</name>
     <description>The sahkar command, for members and donors. Its tests are in the deploy module, which has the distribution.</description>
 
+    <dependencyManagement>
+        <dependencies>
+            <!-- Donors would download 2.6 MB of messages that only gRPC's rich errors use. -->
+            <dependency>
+                <groupId>io.grpc</groupId>
+                <artifactId>grpc-protobuf</artifactId>
+                <version>${grpc.version}</version>
+                <exclusions>
+                    <exclusion>
+                        <groupId>com.google.api.grpc</groupId>
+                        <artifactId>proto-google-common-protos</artifactId>
+                    </exclusion>
+                </exclusions>
+            </dependency>
+        </dependencies>
+    </dependencyManagement>
+
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>
