@@ -12,6 +12,7 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -48,7 +49,11 @@ final class TestInternet implements AutoCloseable {
             exec env -i HOME="$PWD" PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 "$@"
             """;
 
-    private final String prefix = "sk%d-".formatted(ProcessHandle.current().pid());
+    /** Test classes that run side by side each have a network. */
+    private static final AtomicInteger NETWORKS = new AtomicInteger();
+
+    private final String prefix =
+            "sk%di%d-".formatted(ProcessHandle.current().pid(), NETWORKS.incrementAndGet());
     private final Path folder;
     private final List<String> namespaces = new ArrayList<>();
     private final List<Node> nodes = new ArrayList<>();
