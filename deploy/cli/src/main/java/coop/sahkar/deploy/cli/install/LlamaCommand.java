@@ -22,6 +22,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -107,12 +108,7 @@ public final class LlamaCommand extends Subcommand {
                                     folder -> LlamaLibrary.inDirectory(folder).release(),
                                     this::note)
                             .install(backends);
-            if (result.downloadFailed()) {
-                throw failure("The download has failed; 'sahkar llama' resumes it.", home);
-            }
-            if (result.backend().isEmpty()) {
-                throw failure("No archive of llama.cpp loads on this machine.", home);
-            }
+            report(result, home);
         } catch (AccessDeniedException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -126,6 +122,23 @@ public final class LlamaCommand extends Subcommand {
                     e);
         }
         return ExitCode.OK;
+    }
+
+    /** A fallback succeeds if the mirror lacks an archive, and fails if a download was cut off. */
+    private void report(LlamaInstaller.Result result, Path home) throws IOException {
+        if (!result.downloadFailed()) {
+            if (result.backend().isEmpty()) {
+                throw failure("No archive of llama.cpp loads on this machine.", home);
+            }
+            return;
+        }
+        try (Stream<Path> files = Files.walk(DownloadedRelease.of(home).root(), 2)) {
+            if (result.backend().isEmpty()
+                    || files.anyMatch(file -> file.toString().endsWith(".part"))) {
+                throw failure("The download has failed; 'sahkar llama' resumes it.", home);
+            }
+        }
+        note("'sahkar llama' tries the missing download again.");
     }
 
     private static Path download(
