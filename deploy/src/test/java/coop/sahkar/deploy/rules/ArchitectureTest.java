@@ -218,6 +218,7 @@ class ArchitectureTest {
         projectClasses =
                 new ClassFileImporter()
                         .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
+                        .withImportOption(location -> !location.contains("-tests.jar"))
                         .importPackages("coop.sahkar");
     }
 
