@@ -13,7 +13,10 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>WAITING becomes DOWNLOADING while the worker serves, and then READY. Once the worker is idle
  * it pauses, and SWITCHING ends with this process. The installer's script outlives it, and restores
- * this release if the new one does not start. Any failure leads back to WAITING.
+ * this release unless the new one confirms within ten minutes. Any failure leads back to WAITING.
+ *
+ * <p>The new release begins in VERIFYING. It confirms once it serves, or when the reason why it
+ * does not serve lies elsewhere: a pause, no assignment, an unreachable pool or a slow load.
  *
  * <p>Only the supervisor's thread calls it.
  */
@@ -24,7 +27,31 @@ public final class AutoUpgrade {
     /** How long the worker stays paused for the script to stop it. */
     static final long MAX_SWITCH_MILLIS = 5 * 60_000;
 
+    /** How long an attached worker waits for an assignment before it confirms without one. */
+    static final long MAX_UNASSIGNED_MILLIS = 10_000;
+
+    /** When a worker that is still connecting or loading confirms, ahead of the script's limit. */
+    static final long MAX_PENDING_MILLIS = 8 * 60_000;
+
+    /** A script that has not rolled back by now is gone, as after a reboot. */
+    static final long MAX_VERIFY_MILLIS = 15 * 60_000;
+
+    /** How far a worker is from serving. */
+    public enum Health {
+        PAUSED,
+        /** Connecting, downloading or loading. */
+        PENDING,
+        /** A coordinator has responded, and does not admit the worker. */
+        REFUSED,
+        /** Attached, without shards. */
+        UNASSIGNED,
+        /** It cannot start, or a downloaded shard has failed and no other serves. */
+        FAILED,
+        SERVING
+    }
+
     private enum Phase {
+        VERIFYING,
         WAITING,
         DOWNLOADING,
         READY,
@@ -45,7 +72,13 @@ public final class AutoUpgrade {
         /** Starts to replace this process with the downloaded release. */
         Process switchRelease() throws IOException;
 
-        /** Tells the script, if it is waiting, that this release has started. */
+        /** The release that the next start would run; empty if that is not known. */
+        Optional<Release> installed();
+
+        /** True if the script is waiting for {@link #confirmStart}. */
+        boolean awaitsConfirmation();
+
+        /** Tells the script to keep this release. */
         void confirmStart();
 
         /** The last release that was rolled back, if any. */
@@ -57,7 +90,11 @@ public final class AutoUpgrade {
     private final Problems problems;
     private final Time time;
     private final Consumer<String> output;
-    private Phase phase = Phase.WAITING;
+    private final long startedAtMillis;
+    private Phase phase;
+    private Health health = Health.PENDING;
+    private long healthSinceMillis;
+    private boolean hasFailed;
     private @Nullable Process script;
     private String announced = "";
     private int failures;
@@ -74,7 +111,9 @@ public final class AutoUpgrade {
         this.problems = problems;
         this.time = time;
         this.output = output;
-        this.dueAtMillis = time.monotonicMillis();
+        this.startedAtMillis = time.monotonicMillis();
+        this.dueAtMillis = startedAtMillis;
+        this.phase = installer.awaitsConfirmation() ? Phase.VERIFYING : Phase.WAITING;
     }
 
     /** Says that an upgrade exists; empty if none does. */
@@ -85,8 +124,30 @@ public final class AutoUpgrade {
                 : "";
     }
 
-    void onStarted() {
-        installer.confirmStart();
+    void onHealth(Health current) {
+        if (phase != Phase.VERIFYING) {
+            return;
+        }
+        long now = time.monotonicMillis();
+        if (current != health) {
+            health = current;
+            healthSinceMillis = now;
+        }
+        // The pool takes a failed shard away, so the failure is remembered.
+        hasFailed |= health == Health.FAILED;
+        boolean keep =
+                switch (health) {
+                    case SERVING -> true;
+                    case PAUSED -> !hasFailed;
+                    case UNASSIGNED ->
+                            !hasFailed && now - healthSinceMillis >= MAX_UNASSIGNED_MILLIS;
+                    case PENDING -> !hasFailed && now - startedAtMillis >= MAX_PENDING_MILLIS;
+                    case REFUSED, FAILED -> false;
+                };
+        if (keep || now - startedAtMillis >= MAX_VERIFY_MILLIS) {
+            installer.confirmStart();
+            phase = Phase.WAITING;
+        }
     }
 
     /** Returns true if the worker must stop now; {@link #onStopped} then follows. */
@@ -102,7 +163,12 @@ public final class AutoUpgrade {
         if (!enabled) {
             problems.resolve(Problems.Kind.UPGRADE);
         }
-        if (phase == Phase.WAITING && enabled) {
+        if (enabled && !notice.isEmpty() && phase != Phase.SWITCHING && isInstalled(pools)) {
+            phase = Phase.WAITING;
+            problems.report(
+                    Problems.Kind.UPGRADE,
+                    "Sahkar %s is installed; restart the worker to use it".formatted(pools));
+        } else if (phase == Phase.WAITING && enabled) {
             installer
                     .obstacle()
                     .ifPresentOrElse(
@@ -125,6 +191,11 @@ public final class AutoUpgrade {
             retryLater("the worker could not be restarted");
         }
         return phase == Phase.SWITCHING || (phase == Phase.READY && enabled && idle);
+    }
+
+    /** True after a manual upgrade, which leaves nothing to download. */
+    private boolean isInstalled(Release pools) {
+        return installer.installed().equals(Optional.of(pools));
     }
 
     private void download(Release pools) {

@@ -61,6 +61,12 @@ public final class Supervisor implements AutoCloseable {
          */
         void beginHandover();
 
+        /** True if it keeps chats of shards that are not loaded, as it does during a pause. */
+        boolean hasUnloadedChats();
+
+        /** How far it is from serving. */
+        AutoUpgrade.Health health();
+
         /** True if the machine has changed so that the worker must be restarted. */
         boolean needsRestart();
 
@@ -188,7 +194,6 @@ public final class Supervisor implements AutoCloseable {
     public synchronized void start() throws WorkerException, InterruptedException {
         apply(false);
         publish();
-        upgrade.onStarted();
     }
 
     /** A cheap check whether a {@link #tick} is due, so that an idle worker does little. */
@@ -229,6 +234,8 @@ public final class Supervisor implements AutoCloseable {
         released = true;
         synchronized (this) {
             LOG.debug("supervision has ended; the worker is {}", running ? "running" : "stopped");
+            // The donor's stop is no reason to roll an upgrade back.
+            upgrade.onHealth(AutoUpgrade.Health.PAUSED);
         }
     }
 
@@ -312,8 +319,8 @@ public final class Supervisor implements AutoCloseable {
 
     /** A restart loses cached chats, which at full size take hours to compute again. */
     private boolean isIdle() {
-        return !running
-                || (worker.handoverSeconds() == 0 && conditions.isIdle(time.monotonicMillis()));
+        boolean quiet = worker.handoverSeconds() == 0 && conditions.isIdle(time.monotonicMillis());
+        return (!running || quiet) && !worker.hasUnloadedChats();
     }
 
     /**
@@ -356,6 +363,12 @@ public final class Supervisor implements AutoCloseable {
     }
 
     private void publish() {
+        upgrade.onHealth(
+                running
+                        ? worker.health()
+                        : pauseReason.isEmpty()
+                                ? AutoUpgrade.Health.FAILED
+                                : AutoUpgrade.Health.PAUSED);
         sleep.prevent(running && conditions.mayKeepAwake(time.monotonicMillis()))
                 .ifPresentOrElse(
                         reason ->

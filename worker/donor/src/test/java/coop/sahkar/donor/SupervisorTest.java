@@ -3,6 +3,7 @@ package coop.sahkar.donor;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.base.Release;
+import coop.sahkar.donor.AutoUpgrade.Health;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.testing.ManualTime;
@@ -28,6 +29,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the donor's controls against a fake worker, machine and clock. It is Monday, 12:00. */
 class SupervisorTest {
@@ -54,6 +57,8 @@ class SupervisorTest {
         long tokens;
         long bytes;
         boolean moved;
+        boolean unloadedChats;
+        Health health = Health.PENDING;
         String failure = "";
         Runnable onStop = () -> {};
 
@@ -78,6 +83,16 @@ class SupervisorTest {
         @Override
         public long handoverSeconds() {
             return handoverSeconds;
+        }
+
+        @Override
+        public boolean hasUnloadedChats() {
+            return unloadedChats;
+        }
+
+        @Override
+        public Health health() {
+            return health;
         }
 
         @Override
@@ -136,6 +151,8 @@ class SupervisorTest {
         Optional<String> obstacle = Optional.empty();
         Optional<Release> downloaded = Optional.of(new Release("1.1.0"));
         Optional<Release> rolledBack = Optional.empty();
+        Release installed = new Release("1.0.0");
+        boolean awaitsConfirmation;
 
         @Override
         public Optional<String> obstacle() {
@@ -155,6 +172,16 @@ class SupervisorTest {
         @Override
         public Process switchRelease() throws IOException {
             return run("switch");
+        }
+
+        @Override
+        public Optional<Release> installed() {
+            return Optional.of(installed);
+        }
+
+        @Override
+        public boolean awaitsConfirmation() {
+            return awaitsConfirmation;
         }
 
         @Override
@@ -553,7 +580,7 @@ class SupervisorTest {
         assertThat(lines).isEmpty();
         offer("1.1.0");
         assertThat(lines).singleElement().asString().contains("The pool runs Sahkar 1.1.0");
-        assertThat(installer.calls).containsExactly("confirm");
+        assertThat(installer.calls).isEmpty();
     }
 
     @Test
@@ -561,7 +588,7 @@ class SupervisorTest {
         set(Limit.AUTO_UPGRADE, "yes");
         worker.handoverSeconds = 600;
         offer("1.1.0");
-        assertThat(installer.calls).containsExactly("confirm", "download");
+        assertThat(installer.calls).containsExactly("download");
         worker.handoverSeconds = 0;
         worker.tokens = 1;
         supervisor.tick();
@@ -570,7 +597,7 @@ class SupervisorTest {
         time.advance(Duration.ofMillis(Conditions.IDLE_MILLIS));
         worker.onStop = () -> installer.calls.add("stop");
         offer("1.1.0");
-        assertThat(installer.calls).containsExactly("confirm", "download", "stop", "switch");
+        assertThat(installer.calls).containsExactly("download", "stop", "switch");
         assertThat(worker.resumesInSeconds).isPositive();
 
         time.advance(Duration.ofMillis(AutoUpgrade.MAX_SWITCH_MILLIS));
@@ -587,7 +614,7 @@ class SupervisorTest {
         assertThat(problems.current().get(Problems.Kind.UPGRADE)).contains("tries again later");
         time.advance(Duration.ofMillis(AutoUpgrade.RETRIES.firstMillis()));
         supervisor.tick();
-        assertThat(installer.calls).containsExactly("confirm", "download", "download");
+        assertThat(installer.calls).containsExactly("download", "download");
     }
 
     @Test
@@ -600,6 +627,75 @@ class SupervisorTest {
         installer.rolledBack = Optional.of(new Release("1.1.0"));
         offer("1.1.0");
         assertThat(problems.current().get(Problems.Kind.UPGRADE)).contains("rolled back");
+        assertThat(installer.calls).isEmpty();
+    }
+
+    @Test
+    void aPausedWorkerKeepsItsCachedChatsBeforeItUpgrades() throws Exception {
+        set(Limit.AUTO_UPGRADE, "yes");
+        worker.unloadedChats = true;
+        change(controls -> controls.withPauseUntil(Controls.FOREVER));
+        offer("1.1.0");
+        var _ = after(Duration.ofHours(1));
+        assertThat(installer.calls).containsExactly("download");
+
+        worker.unloadedChats = false;
+        supervisor.tick();
+        assertThat(installer.calls).containsExactly("download", "switch");
+    }
+
+    /** The worker has one state at first, and another from then on. The script waits 600 s. */
+    @ParameterizedTest
+    @CsvSource({
+        "PENDING, SERVING, 0",
+        "FAILED, SERVING, 0",
+        "PENDING, UNASSIGNED, 10",
+        "REFUSED, UNASSIGNED, 10",
+        "PENDING, PENDING, 480",
+        "PENDING, REFUSED, 900",
+        "PENDING, FAILED, 900",
+        "FAILED, UNASSIGNED, 900",
+        "FAILED, PENDING, 900"
+    })
+    void anUpgradeIsConfirmedInTimeUnlessTheReleaseCannotServe(
+            Health first, Health then, int expectedSeconds) throws Exception {
+        installer.awaitsConfirmation = true;
+        worker.health = first;
+        restartProcess();
+        assertThat(installer.calls).isEmpty();
+
+        worker.health = then;
+        supervisor.tick();
+        int seconds = 0;
+        for (; installer.calls.isEmpty() && seconds < 1_000; seconds += 10) {
+            var _ = after(Duration.ofSeconds(10));
+        }
+        assertThat(seconds).isEqualTo(expectedSeconds);
+    }
+
+    @Test
+    void theDonorsPauseOrStopDoesNotRollAnUpgradeBack() throws Exception {
+        installer.awaitsConfirmation = true;
+        restartProcess();
+        supervisor.release();
         assertThat(installer.calls).containsExactly("confirm");
+
+        restartProcess();
+        change(controls -> controls.withPauseUntil(Controls.FOREVER));
+        assertThat(installer.calls).containsExactly("confirm", "confirm");
+    }
+
+    @Test
+    void afterAManualUpgradeTheWorkerAsksForARestart() throws Exception {
+        set(Limit.AUTO_UPGRADE, "yes");
+        installer.installed = new Release("1.1.0");
+        installer.downloaded = Optional.empty();
+        offer("1.1.0");
+        assertThat(installer.calls).isEmpty();
+        assertThat(problems.current().get(Problems.Kind.UPGRADE))
+                .isEqualTo("Sahkar 1.1.0 is installed; restart the worker to use it");
+
+        offer("1.2.0");
+        assertThat(installer.calls).containsExactly("download");
     }
 }

@@ -273,6 +273,24 @@ class DiagnosisTest {
     }
 
     @Test
+    void anOlderReleaseIsNotBlamedForWhatItsLlamaCppLacks() {
+        pool.setSoftware("1.1.0");
+        change(
+                "there",
+                worker ->
+                        worker.addMissingCapabilities("image_encoder")
+                                .getHelloBuilder()
+                                .setSoftware("0.1.0")
+                                .setLibrary("llama.cpp v0.9.0"));
+        assertThat(findings()).noneMatch(found -> found.type() == FindingType.WORKER_FEATURES);
+
+        change("there", worker -> worker.getHelloBuilder().setLibrary("llama.cpp v1.0.0"));
+        assertThat(findings())
+                .map(Finding::message)
+                .contains("1 worker runs sahkar 0.1.0, without support for: image encoding");
+    }
+
+    @Test
     void findingsCarryStructuredValuesWithTheMessage() {
         freeBytes = GIB;
         assertThat(findings().getFirst().fields())

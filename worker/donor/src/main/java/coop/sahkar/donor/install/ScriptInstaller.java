@@ -72,11 +72,19 @@ public record ScriptInstaller(
     }
 
     @Override
+    public Optional<Release> installed() {
+        return installation.map(_ -> Release.of(file("current")));
+    }
+
+    @Override
+    public boolean awaitsConfirmation() {
+        return installation.isPresent() && Files.exists(file("starting"));
+    }
+
+    @Override
     public void confirmStart() {
         try {
-            if (installation.isPresent()) {
-                Files.deleteIfExists(file("starting"));
-            }
+            Files.deleteIfExists(file("starting"));
         } catch (IOException e) {
             LOG.warn("The upgrade cannot be confirmed, and will be rolled back: {}", e.toString());
         }

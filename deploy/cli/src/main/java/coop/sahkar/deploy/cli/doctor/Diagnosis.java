@@ -23,6 +23,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
@@ -249,12 +250,11 @@ public final class Diagnosis {
                             "own_version",
                             snapshot.software()));
         }
-        List<String> missing =
-                workers.stream()
-                        .flatMap(worker -> worker.getMissingCapabilitiesList().stream())
-                        .toList();
         String features =
-                Capabilities.named(missing).stream()
+                workers.stream()
+                        .flatMap(worker -> missingFromRelease(worker).stream())
+                        .distinct()
+                        .sorted()
                         .map(Capability::description)
                         .collect(Collectors.joining(", "));
         if (!features.isEmpty()
@@ -262,13 +262,27 @@ public final class Diagnosis {
             int affected =
                     (int)
                             workers.stream()
-                                    .filter(worker -> worker.getMissingCapabilitiesCount() > 0)
+                                    .filter(worker -> !missingFromRelease(worker).isEmpty())
                                     .count();
             add(
                     Urgency.LATER,
                     FindingType.WORKER_FEATURES,
                     Map.of("workers", affected, "version", version, "features", features));
         }
+    }
+
+    /** Leaves out what any release would lack with this worker's llama.cpp. */
+    private static Set<Capability> missingFromRelease(WorkerStatus worker) {
+        String library = worker.getHello().getLibrary();
+        boolean legacy = library.equals("llama.cpp b4916");
+        Set<Capability> missing = Capabilities.named(worker.getMissingCapabilitiesList());
+        missing.removeIf(capability ->
+                switch (capability) {
+                    case IMAGE_ENCODER -> legacy || library.startsWith("llama.cpp v0.");
+                    case FLASH_ATTENTION, ENCODERS, V09_MODELS, IMAGE_ROWS -> legacy;
+                    default -> false;
+                });
+        return missing;
     }
 
     /**

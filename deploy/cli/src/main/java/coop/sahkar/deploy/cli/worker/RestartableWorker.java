@@ -4,6 +4,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.donor.AutoUpgrade.Health;
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Supervisor;
 import coop.sahkar.model.store.piece.ShardKey;
@@ -146,6 +147,37 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     @Override
     public long handoverSeconds() {
         return node().map(WorkerNode::handoverSeconds).orElse(0);
+    }
+
+    @Override
+    public boolean hasUnloadedChats() {
+        WorkerCache current = cache;
+        return current != null && current.unloadedSessions() > 0;
+    }
+
+    @Override
+    public Health health() {
+        return health(
+                shards(), node().map(WorkerNode::isAttached).orElse(false), console.wasRefused());
+    }
+
+    static Health health(List<ShardStatus> shards, boolean attached, boolean refused) {
+        if (shards.stream().anyMatch(shard -> shard.phase() == ShardPhase.SERVING)) {
+            return Health.SERVING;
+        }
+        if (shards.stream().anyMatch(RestartableWorker::failedAfterDownload)) {
+            return Health.FAILED;
+        }
+        if (attached) {
+            return shards.isEmpty() ? Health.UNASSIGNED : Health.PENDING;
+        }
+        return refused ? Health.REFUSED : Health.PENDING;
+    }
+
+    private static boolean failedAfterDownload(ShardStatus shard) {
+        return shard.phase() == ShardPhase.FAILED
+                && shard.bytesTotal() > 0
+                && shard.bytesDone() >= shard.bytesTotal();
     }
 
     @Override

@@ -62,6 +62,7 @@ final class WorkerConsole implements WorkerListener {
 
     private volatile String workerId = "";
     private volatile boolean duplicate;
+    private volatile boolean refused;
     private boolean serving;
     private String lastOutage = "";
 
@@ -166,6 +167,7 @@ final class WorkerConsole implements WorkerListener {
 
     @Override
     public void onDetached(String coordinator, String reason, DetachCause cause) {
+        refused = cause == DetachCause.REFUSED;
         if (cause == DetachCause.DUPLICATE_ID) {
             int count = displacements.merge(coordinator, 1, Integer::sum);
             if (count >= MAX_DISPLACEMENTS || nowMillis() - startedAtMillis < NEWCOMER_MILLIS) {
@@ -173,6 +175,11 @@ final class WorkerConsole implements WorkerListener {
             }
         }
         connections.onDetached(coordinator, reason, cause);
+    }
+
+    /** True if the last connection ended with a coordinator's refusal. */
+    boolean wasRefused() {
+        return refused;
     }
 
     /** Prints a message that retries may repeat, with backoff. */
