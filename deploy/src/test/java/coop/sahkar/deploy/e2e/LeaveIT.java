@@ -69,6 +69,8 @@ class LeaveIT {
                         Distribution.bundledModel(),
                         STAGES,
                         STAGES);
+        // Thousands of cached positions would postpone unloading a shard for five minutes.
+        pool().run("policy", "set", "pool.resting_session_millis=0");
         pool().awaitTwoReplicas(STAGES);
         baseline = pool().client().complete(Questions.steady(pool().model())).text();
     }
@@ -96,8 +98,12 @@ class LeaveIT {
                         "stage %d left in %.1f s: longest pause %.1f ms, before it %.1f ms%n",
                         stage, took / 1e9, Math.max(one.pauseMillis(), two.pauseMillis()), usual);
                 pool().startWorker(worker.id());
-                pool().awaitTwoReplicas(STAGES);
+                pool().awaitPlacement(
+                                "a shard on the restarted worker",
+                                () -> pool().chain().contains(worker.id()));
             }
+            // The shards that the other two split the model into stay as long as clients use them.
+            pool().awaitTwoReplicas(STAGES);
         }
     }
 

@@ -29,6 +29,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.core.ConditionTimeoutException;
 import org.junit.jupiter.api.Assertions;
@@ -179,7 +180,7 @@ abstract class Pool implements AutoCloseable {
     }
 
     void awaitPresent(int workers) {
-        await(workers + " workers").until(() -> present() == workers);
+        awaitPlacement(workers + " workers", () -> present() == workers);
     }
 
     long present() {
@@ -193,8 +194,9 @@ abstract class Pool implements AutoCloseable {
 
     /** Waits until the given number of workers serve exactly one shard each. */
     void awaitOneShardEach(int workers) {
-        await("one shard per worker; workers: " + workers)
-                .until(() -> {
+        awaitPlacement(
+                "one shard per worker; workers: " + workers,
+                () -> {
                     List<String> chain = chain();
                     return chain.size() == workers && chain.stream().distinct().count() == workers;
                 });
@@ -205,14 +207,24 @@ abstract class Pool implements AutoCloseable {
      * two replicas.
      */
     void awaitTwoReplicas(int workers) {
-        await("two replicas of each shard")
-                .until(() -> present() == workers && ready() && chain().size() == 2 * shardCount);
+        awaitPlacement(
+                "two replicas of each shard",
+                () -> present() == workers && ready() && chain().size() == 2 * shardCount);
     }
 
     /** Waits until any worker can be lost: each layer of the model is served by two workers. */
     void awaitSpares() {
-        await("a spare for every layer")
-                .until(() -> ready() && Serving.isReplicated(status(), model));
+        awaitPlacement(
+                "a spare for every layer", () -> ready() && Serving.isReplicated(status(), model));
+    }
+
+    /** Waits for a condition; a timeout reports the pool's status and the nodes' output. */
+    void awaitPlacement(String description, Callable<Boolean> condition) {
+        try {
+            await(description).until(condition);
+        } catch (ConditionTimeoutException e) {
+            throw new AssertionError("timed out: " + description + "\n" + status() + logs(), e);
+        }
     }
 
     /** Every shard as its worker last reported it. */
