@@ -372,14 +372,14 @@ public final class WorkerNode implements AutoCloseable {
 
     /** Returns 0 if the GPUs cannot compute. */
     private long measureGpuSpeed(LlamaLibrary library) throws IOException {
-        gpus.writeCrashMarker();
+        gpus.detector().writeCrashMarker();
         try {
             return measureSpeed(library, ALL_LAYERS);
         } catch (StageException | StageLostException e) {
-            gpus.disable(String.valueOf(e.getMessage()));
+            gpus.detector().disable(String.valueOf(e.getMessage()));
             return 0;
         } finally {
-            gpus.deleteCrashMarker();
+            gpus.detector().deleteCrashMarker();
         }
     }
 

@@ -1,43 +1,34 @@
 package coop.sahkar.worker.agent.host;
 
+import static coop.sahkar.worker.agent.host.GpuDetector.dedicated;
+import static coop.sahkar.worker.agent.host.GpuDetector.names;
+
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.GpuOffload;
-import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.host.GpuPlan.Budget;
 import coop.sahkar.worker.llama.Gpu;
-import coop.sahkar.worker.llama.GpuCrashRestart;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Decides how many layers of a shard to offload to GPUs, lends GPU memory to the pool, and reports
  * these decisions to the donor.
- *
- * <p>A GPU driver can crash the whole process. {@link GpuCrashRestart} handles the crashes that can
- * be intercepted. For the rest, a marker file exists in the data directory while a GPU is first
- * used; if it is still there at the next start, GPUs are not used.
  */
 public final class GpuAllocator {
-    private static final Logger LOG = LoggerFactory.getLogger(GpuAllocator.class);
-
     /**
      * Fraction of free GPU memory to lend. Below the fill limit, because only whole layers are
      * offloaded.
@@ -60,12 +51,10 @@ public final class GpuAllocator {
     private final LlamaLibrary library;
     private final GpuOffload gpuUse;
     private final long hostBytes;
-    private final Path crashMarker;
+    private final GpuDetector detector;
     private final Consumer<String> notices;
-    private final boolean usable;
     private final long lentBytes;
     private final long maxGpuBytes;
-    private final Consumer<String> problems;
     private long reservedHostBytes; // guarded by this
     private long reservedGpuBytes; // guarded by this
 
@@ -81,88 +70,9 @@ public final class GpuAllocator {
         this.hostBytes = options.memoryBytes();
         this.maxGpuBytes = options.vramBytes();
         this.notices = listener::onGpuStatus;
-        this.problems = listener::onGpuProblem;
-        crashMarker = options.data().resolve("card-on-trial");
-        usable = gpuUse.maxLayers() > 0 && detect(options.dedicatedProcess());
-        lentBytes = usable && !gpuUse.explicit() && !hasUnifiedMemory() ? computeLentBytes() : 0;
-    }
-
-    private boolean detect(boolean ownProcess) throws StageException {
-        if (GpuCrashRestart.wasRestarted() || library.hasGpuFailed()) {
-            problems.accept(
-                    "GPU disabled: its driver just crashed. Restart the worker to" + " try again");
-            return false;
-        }
-        if (!gpuUse.explicit() && Files.exists(crashMarker)) {
-            problems.accept(
-                    "GPU disabled: this worker crashed the last time it used one. Remove "
-                            + crashMarker
-                            + " to try again");
-            return false;
-        }
-        if (Machine.isGpuAccessDenied()) {
-            problems.accept(
-                    "The GPU is not used until this user may open it: "
-                            + Machine.GPU_ACCESS_REMEDY);
-            return false;
-        }
-        if (!gpuUse.explicit() && !Machine.mayHaveGpus()) {
-            return false;
-        }
-        if (ownProcess) {
-            library.restartOnGpuCrash();
-        }
-        writeCrashMarker();
-        List<Gpu> all = library.gpus();
-        deleteCrashMarker();
-        List<Gpu> gpus = chosenCards();
-        for (String name : all.isEmpty() ? List.<String>of() : gpuUse.cards()) {
-            if (all.stream().noneMatch(gpu -> gpu.isNamedBy(name))) {
-                problems.accept(
-                        "--gpu-cards: no card is called '%s'; this machine has %s"
-                                .formatted(name, names(all)));
-            }
-        }
-        library.backendFailures().forEach(failure -> problems.accept("The GPU backend " + failure));
-        if (all.isEmpty() && library.backendFailures().isEmpty()) {
-            (gpuUse.explicit() ? problems : notices)
-                    .accept(
-                            "llama.cpp %s found no GPU; using the CPU. %s"
-                                    .formatted(
-                                            library.release(),
-                                            library.hasFlashAttention()
-                                                    ? gpuAdvice(System.getProperty("os.name"))
-                                                    : "This release has no GPU backend"));
-        }
-        if (!gpus.isEmpty() && !gpuUse.explicit() && dedicated(gpus).isEmpty()) {
-            notices.accept(
-                    names(gpus)
-                            + " is an integrated GPU and is not used by default; pass --gpu 999 to"
-                            + " use it");
-            return false;
-        }
-        return !gpus.isEmpty();
-    }
-
-    static String gpuAdvice(String system) {
-        if (system.startsWith("Mac")) {
-            return "Only Macs with Apple silicon lend their GPU, after 'sahkar llama'";
-        }
-        return "If this machine has one, install its %s, and run 'sahkar llama'"
-                .formatted(
-                        system.startsWith("Windows")
-                                ? "maker's current driver"
-                                : "Vulkan or NVIDIA driver");
-    }
-
-    /** The cards that the donor allows, the one with the most free memory first. */
-    private List<Gpu> chosenCards() throws StageException {
-        return library.gpus().stream()
-                .filter(gpu ->
-                        gpuUse.cards().isEmpty()
-                                || gpuUse.cards().stream().anyMatch(gpu::isNamedBy))
-                .sorted(Comparator.comparingLong(Gpu::freeBytes).reversed())
-                .toList();
+        detector = new GpuDetector(library, options, listener);
+        lentBytes =
+                isUsable() && !gpuUse.explicit() && !hasUnifiedMemory() ? computeLentBytes() : 0;
     }
 
     /** Divides a limit among the cards in proportion to their free memory. */
@@ -174,7 +84,7 @@ public final class GpuAllocator {
     }
 
     private long computeLentBytes() throws StageException {
-        List<Gpu> dedicated = dedicated(chosenCards());
+        List<Gpu> dedicated = dedicated(detector.chosenCards());
         List<Budget> budgets = budgets(dedicated, maxGpuBytes);
         double further =
                 budgets.stream().skip(1).mapToLong(Budget::bytes).sum() * FURTHER_CARD_FRACTION;
@@ -192,23 +102,13 @@ public final class GpuAllocator {
                 && System.getProperty("os.arch").equals("aarch64");
     }
 
-    private static List<Gpu> dedicated(List<Gpu> gpus) {
-        return gpus.stream().filter(gpu -> !gpu.shared()).toList();
-    }
-
     private static long freeBytes(List<Gpu> gpus) {
         return gpus.stream().mapToLong(Gpu::freeBytes).sum();
     }
 
-    private static String names(List<Gpu> gpus) {
-        return gpus.stream()
-                .map(gpu -> "%s (%s)".formatted(gpu.description(), gpu.name()))
-                .collect(Collectors.joining(" and "));
-    }
-
     /** True if a GPU may be used. */
     public boolean isUsable() {
-        return usable && !library.hasGpuFailed();
+        return detector.isUsable();
     }
 
     /** Returns the GPU memory lent in addition to host memory. */
@@ -241,7 +141,7 @@ public final class GpuAllocator {
 
     private GpuPlan plan(Path file, Span span, ModelFootprint model, StageOptions options)
             throws StageException {
-        List<Gpu> gpus = isUsable() ? chosenCards() : List.of();
+        List<Gpu> gpus = isUsable() ? detector.chosenCards() : List.of();
         GpuPlan.Shard shard;
         try {
             shard =
@@ -321,7 +221,8 @@ public final class GpuAllocator {
         if (!isUsable() || reservedGpuBytes + bytes > maxGpuBytes) {
             return Optional.empty();
         }
-        Optional<Gpu> gpu = head.projectorGpu(budgets(chosenCards(), Long.MAX_VALUE), bytes);
+        Optional<Gpu> gpu =
+                head.projectorGpu(budgets(detector.chosenCards(), Long.MAX_VALUE), bytes);
         reservedGpuBytes += gpu.isPresent() ? bytes : 0;
         return gpu;
     }
@@ -336,30 +237,8 @@ public final class GpuAllocator {
         reservedGpuBytes -= plan.gpuBytes();
     }
 
-    /** Call before a GPU operation that may crash the process. */
-    public void writeCrashMarker() {
-        try {
-            Files.writeString(crashMarker, "A graphics card is tried for the first time.\n");
-        } catch (IOException e) {
-            LOG.debug("cannot write the GPU crash marker: {}", e.toString());
-        }
-    }
-
-    /** Call once the GPU operation has returned. */
-    public void deleteCrashMarker() {
-        try {
-            Files.deleteIfExists(crashMarker);
-        } catch (IOException e) {
-            LOG.warn(
-                    "cannot remove {}, so the GPU will be disabled at the next start: {}",
-                    crashMarker,
-                    e);
-        }
-    }
-
-    /** Stops using GPUs after a shard failed on them. */
-    public void disable(String reason) {
-        library.markGpuFailed();
-        problems.accept("GPU disabled, falling back to the CPU: " + reason);
+    /** The state of the GPUs themselves: crashes, failures and whether they are usable. */
+    public GpuDetector detector() {
+        return detector;
     }
 }

@@ -121,13 +121,13 @@ public final class LlamaLoader implements StageLoader {
         GpuPlan allocation = gpus.allocate(file, span, footprint, options);
         boolean mtp = footprint.hasMtp(span);
         if (allocation.weights().gpuLayers() > 0) {
-            gpus.writeCrashMarker();
+            gpus.detector().writeCrashMarker();
             try {
                 return load(file, allocation, mtp, opener);
             } catch (StageException | StageLostException e) {
-                gpus.disable(String.valueOf(e.getMessage()));
+                gpus.detector().disable(String.valueOf(e.getMessage()));
             } finally {
-                gpus.deleteCrashMarker();
+                gpus.detector().deleteCrashMarker();
             }
             allocation = gpus.allocate(file, span, footprint, options);
         }

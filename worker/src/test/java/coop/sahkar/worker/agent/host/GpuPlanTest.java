@@ -241,9 +241,9 @@ class GpuPlanTest {
 
     @Test
     void adviceWithoutAGpuSuitsTheSystem() {
-        assertThat(GpuAllocator.gpuAdvice("Windows 11"))
+        assertThat(GpuDetector.gpuAdvice("Windows 11"))
                 .contains("maker's current driver")
                 .doesNotContain("/dev");
-        assertThat(GpuAllocator.gpuAdvice("Mac OS X")).contains("Apple silicon");
+        assertThat(GpuDetector.gpuAdvice("Mac OS X")).contains("Apple silicon");
     }
 }
