@@ -20,7 +20,9 @@ public enum Capability {
     /** Its stages compute the rows of images. */
     IMAGE_ROWS("images", "upgrade it, and run 'sahkar llama' there"),
     /** Its heads can load a projector. */
-    IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy);
+    IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy),
+    /** Its memory formula leaves out the embedding tables that llama.cpp reads from disk. */
+    LAZY_TABLES("embedding tables on disk", "upgrade it");
 
     private final String description;
     private final String remedy;

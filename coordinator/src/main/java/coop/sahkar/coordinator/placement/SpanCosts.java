@@ -44,7 +44,12 @@ final class SpanCosts {
         return footprint.weightBytes(span);
     }
 
-    /** Returns the most memory that a shard takes on any worker, including a head's draft model. */
+    /** Returns the part of a shard's weights that llama.cpp reads from disk. */
+    long lazyBytes(Span span) {
+        return footprint.lazyBytes(span);
+    }
+
+    /** Returns a shard's memory in the pool's costliest mode, including a head's draft model. */
     long memoryBytes(Span span, int kvCells) {
         long bytes = 0;
         for (KvMode mode : modes) {
@@ -55,12 +60,11 @@ final class SpanCosts {
 
     /** Returns the memory that a shard takes on this worker, including a head's draft model. */
     long memoryBytes(Span span, int kvCells, WorkerAllocation worker) {
-        return memoryBytes(
-                span,
-                kvCells,
+        KvMode mode =
                 worker.hasFlashAttention()
                         ? footprint.modeFor(span, kvCells, worker.memoryBytes())
-                        : KvMode.LEGACY);
+                        : KvMode.LEGACY;
+        return memoryBytes(span, kvCells, mode) + (worker.hasLazyTables() ? 0 : lazyBytes(span));
     }
 
     private long memoryBytes(Span span, int kvCells, KvMode mode) {

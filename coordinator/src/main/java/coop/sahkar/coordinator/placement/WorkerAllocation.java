@@ -73,6 +73,11 @@ final class WorkerAllocation {
         return worker.traits().has(Capability.FLASH_ATTENTION);
     }
 
+    /** False if it is known to count a table that stays on disk as memory. */
+    boolean hasLazyTables() {
+        return mayHave(Capability.LAZY_TABLES);
+    }
+
     /** Returns the host and GPU memory it contributes. */
     long memoryBytes() {
         return worker.memoryBytes() + worker.gpus().bytes();
@@ -187,9 +192,9 @@ final class WorkerAllocation {
         return !worker.reporting() || worker.traits().has(capability);
     }
 
-    /** Loaded weights are also on disk, so disk space matters only if it is smaller than memory. */
     private boolean hasDiskSpace(ModelAllocation model, Span span) {
-        return hasOnDisk(model.id(), span) || model.costs().weightBytes(span) <= freeDiskBytes();
+        return hasOnDisk(model.id(), span)
+                || model.costs().weightBytes(span) <= freeDiskBytes(model.costs().lazyBytes(span));
     }
 
     /**
@@ -197,15 +202,21 @@ final class WorkerAllocation {
      * constraint.
      */
     long freeDiskBytes() {
+        return freeDiskBytes(0);
+    }
+
+    /** Loaded weights are on disk too, so a disk that holds memory and tables is no constraint. */
+    private long freeDiskBytes(long newLazyBytes) {
         long disk = worker.diskBytes();
-        if (disk == 0 || disk >= memoryBytes()) {
-            return Long.MAX_VALUE;
-        }
         long used = 0;
+        long lazy = newLazyBytes;
         for (PlannedShard shard : shards) {
             used += shard.model().costs().weightBytes(shard.span());
+            lazy += shard.model().costs().lazyBytes(shard.span());
         }
-        return Math.max(0, disk - used);
+        return disk == 0 || disk >= memoryBytes() + lazy
+                ? Long.MAX_VALUE
+                : Math.max(0, disk - used);
     }
 
     /** Returns the spans of a model that are on its disk. */

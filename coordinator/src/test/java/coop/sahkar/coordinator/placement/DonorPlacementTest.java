@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
@@ -40,6 +41,7 @@ class DonorPlacementTest {
             new ModelFootprint(
                     LayerBytes.uniform(LAYERS, 3_764_736),
                     30_081_024,
+                    0,
                     30_081_024,
                     true,
                     2304,
@@ -160,7 +162,15 @@ class DonorPlacementTest {
         MemoryProfile profile = new MemoryProfile(none, none, false, 0, 0, true);
         ModelFootprint encoder =
                 new ModelFootprint(
-                        FOOTPRINT.blockBytes(), MB, MB, true, 0, 0, FOOTPRINT.buffers(), profile);
+                        FOOTPRINT.blockBytes(),
+                        MB,
+                        0,
+                        MB,
+                        true,
+                        0,
+                        0,
+                        FOOTPRINT.buffers(),
+                        profile);
         PlanModel model =
                 new PlanModel(
                         "e@" + "0".repeat(64),
@@ -186,6 +196,52 @@ class DonorPlacementTest {
         assertThat(alone.assignments()).isEmpty();
         assertThat(alone.shortfalls().toString()).contains("e is an encoder model");
         assertThat(mixed.assignments()).containsOnlyKeys("current");
+    }
+
+    private static Plan planTable(Map<String, Long> tensors, long diskBytes, WorkerTraits traits) {
+        ModelFootprint withTable =
+                ModelFootprint.of(tensors, 0, FOOTPRINT.buffers(), FOOTPRINT.profile());
+        PlanModel model =
+                new PlanModel(
+                        "t@" + "0".repeat(64),
+                        "t",
+                        withTable,
+                        new Cuts(LAYERS, 1),
+                        LlamaRelease.V0_5,
+                        0,
+                        true,
+                        1);
+        PlanWorker worker =
+                new PlanWorker(
+                        "w",
+                        2000 * MB,
+                        4000 * MB,
+                        LlamaRelease.V0_5,
+                        List.of(),
+                        List.of(),
+                        true,
+                        List.of(),
+                        diskBytes,
+                        GpuMemory.NONE,
+                        traits);
+        return Planner.plan(
+                new PlanInput(
+                        List.of(worker), List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
+    }
+
+    @Test
+    void aTableThatLlamaCppReadsFromDiskNeedsDiskSpaceAndNoMemory() {
+        String table = ModelFootprint.PER_LAYER_EMBEDDING;
+        Map<String, Long> large = Map.of(table, (4L << 30) + 1);
+        Map<String, Long> small = Map.of(table, 4L << 30);
+        Map<String, Long> gemma = Map.of(table, 5000 * MB, "per_layer_model_proj.weight", MB);
+        WorkerTraits lazy = traits(Capability.LAZY_TABLES);
+
+        assertThat(planTable(large, 6000 * MB, lazy).shortfalls()).isEmpty();
+        assertThat(planTable(large, 3000 * MB, lazy).shortfalls()).as("small disk").isNotEmpty();
+        assertThat(planTable(large, 6000 * MB, traits()).shortfalls()).as("released").isNotEmpty();
+        assertThat(planTable(small, 6000 * MB, lazy).shortfalls()).isNotEmpty();
+        assertThat(planTable(gemma, 6000 * MB, lazy).shortfalls()).isNotEmpty();
     }
 
     @Test

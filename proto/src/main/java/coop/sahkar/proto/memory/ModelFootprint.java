@@ -18,6 +18,8 @@ import java.util.regex.Pattern;
  *
  * @param blockBytes the weight bytes of each layer
  * @param embeddingBytes the extra weights of a head
+ * @param lazyTableBytes a head's n-gram or Engram table, of which llama.cpp reads single rows from
+ *     the file; it takes disk space and no memory
  * @param outputBytes the extra weights of a tail
  * @param tied whether those two are one matrix, which an unsplit model holds once
  * @param sharedBytes the weights that every shard needs (RoPE factors, norms)
@@ -28,6 +30,7 @@ import java.util.regex.Pattern;
 public record ModelFootprint(
         LayerBytes blockBytes,
         long embeddingBytes,
+        long lazyTableBytes,
         long outputBytes,
         boolean tied,
         long sharedBytes,
@@ -50,6 +53,12 @@ public record ModelFootprint(
 
     /** Embeddings of tokens or n-grams that later layers add; only a head has them. */
     public static final String PER_LAYER_EMBEDDING = "per_layer_token_embd.weight";
+
+    /** llama.cpp loads a table of up to this size into memory. */
+    private static final long MAX_LOADED_TABLE_BYTES = 4L << 30;
+
+    /** Marks Gemma's table, which counts as memory: llama.cpp reads only Gemma 4's lazily. */
+    private static final String GEMMA_TABLE_PROJECTION = "per_layer_model_proj.weight";
 
     private static final String EMBEDDING = "token_embd.weight";
     private static final String OUTPUT = "output.weight";
@@ -82,6 +91,7 @@ public record ModelFootprint(
         this(
                 new LayerBytes(blockBytes),
                 embeddingBytes,
+                0,
                 outputBytes,
                 tied,
                 sharedBytes,
@@ -110,9 +120,13 @@ public record ModelFootprint(
             }
         }
         long embedding = tensors.getOrDefault(EMBEDDING, 0L);
+        long table = tensors.getOrDefault(PER_LAYER_EMBEDDING, 0L);
+        boolean lazy =
+                table > MAX_LOADED_TABLE_BYTES && !tensors.containsKey(GEMMA_TABLE_PROJECTION);
         return new ModelFootprint(
                 new LayerBytes(blocks),
-                embedding + tensors.getOrDefault(PER_LAYER_EMBEDDING, 0L),
+                embedding + (lazy ? 0 : table),
+                lazy ? table : 0,
                 tensors.getOrDefault(OUTPUT, embedding),
                 !tensors.containsKey(OUTPUT),
                 shared,
@@ -140,9 +154,15 @@ public record ModelFootprint(
         return sharedBytes
                 + blockBytes.sum(span)
                 + (head ? embeddingBytes : 0)
+                + lazyBytes(span)
                 + (ownOutput ? outputBytes : 0)
                 + (hasMtp(span) ? profile.mtp().blockBytes() : 0)
                 + (hasMtp(span) && !head && profile.mtp().needsEmbedding() ? embeddingBytes : 0);
+    }
+
+    /** The part of {@link #weightBytes} that stays on disk. */
+    public long lazyBytes(Span span) {
+        return span.isHead() ? lazyTableBytes : 0;
     }
 
     /** True if the shard of {@code span} has the model's multi-token prediction block. */
@@ -196,6 +216,7 @@ public record ModelFootprint(
         return new ModelFootprint(
                 blockBytes,
                 embeddingBytes,
+                lazyTableBytes,
                 outputBytes,
                 tied,
                 sharedBytes,
@@ -208,6 +229,7 @@ public record ModelFootprint(
     public long memoryBytes(Span span, int kvCells, KvMode mode, int rows) {
         long stored =
                 weightBytes(span)
+                        - lazyBytes(span)
                         + cacheBytes(span, kvCells, mode)
                         + (hasMtp(span) ? mtpCacheBytes(kvCells, mode) : 0);
         return mode == KvMode.LEGACY

@@ -61,6 +61,7 @@ class GpuPlanTest {
                 new ModelFootprint(
                         MODEL.blockBytes(),
                         600 * MB,
+                        0,
                         600 * MB,
                         false,
                         0,

@@ -79,6 +79,7 @@ class ResumeTokensTest {
                                 Capability.GROWING_RESERVATIONS,
                                 Capability.ENCODERS,
                                 Capability.V09_MODELS,
+                                Capability.LAZY_TABLES,
                                 Capability.IMAGE_ENCODER));
         Ticket plain = ticket("caller", 3);
         Ticket ticket =
