@@ -15,6 +15,7 @@ import java.lang.foreign.StructLayout;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.Map;
+import java.util.PriorityQueue;
 import java.util.function.IntPredicate;
 
 /**
@@ -49,14 +50,16 @@ final class Candidates {
     private final MemorySegment array;
     private final MemorySegment tokens;
     private final long[] byId;
-    private final double[] weights;
+
+    /** Logits on the heap, where loops over them are fast and compile to little code. */
+    private final float[] values;
 
     Candidates(int vocabularySize, Arena arena) {
         this.vocabularySize = vocabularySize;
         array = arena.allocate(ARRAY);
         tokens = arena.allocate(vocabularySize * TOKEN_BYTES, 16);
         byId = new long[vocabularySize];
-        weights = new double[vocabularySize];
+        values = new float[vocabularySize];
     }
 
     int vocabularySize() {
@@ -68,12 +71,52 @@ final class Candidates {
         return array;
     }
 
-    /** Makes every token a candidate, with the given logits. */
-    void fill(MemorySegment logits) {
-        for (int id = 0; id < vocabularySize; id++) {
-            put(id, id, logits.getAtIndex(JAVA_FLOAT, id));
+    /**
+     * Makes the tokens that pass the prefilter candidates, in id order.
+     *
+     * @param adjusted tokens that will be biased, penalized or banned: they always pass, and do not
+     *     count for the prefilter
+     * @return false if a logit is NaN or positive infinity, or none is finite
+     */
+    boolean fill(MemorySegment logits, Prefilter prefilter, BitSet adjusted) {
+        MemorySegment.copy(logits, JAVA_FLOAT, 0, values, 0, vocabularySize);
+        PriorityQueue<Float> highest = new PriorityQueue<>();
+        float ranked = Float.NEGATIVE_INFINITY;
+        float max = Float.NEGATIVE_INFINITY;
+        int count = 0;
+        int nextAdjusted = nextOrEnd(adjusted, 0);
+        for (int id = skipBelow(ranked, 0, nextAdjusted);
+                id < vocabularySize;
+                id = skipBelow(ranked - prefilter.gap(), id + 1, nextAdjusted)) {
+            float logit = values[id];
+            put(count++, id, logit);
+            max = Math.max(max, logit);
+            if (id == nextAdjusted) {
+                nextAdjusted = nextOrEnd(adjusted, id + 1);
+            } else if (logit > ranked) {
+                highest.add(logit);
+                if (highest.size() > prefilter.rank()) {
+                    highest.remove();
+                }
+                ranked = highest.size() == prefilter.rank() ? highest.element() : ranked;
+            }
         }
-        reset(vocabularySize);
+        reset(count);
+        return Float.isFinite(max);
+    }
+
+    private int nextOrEnd(BitSet ids, int from) {
+        int next = ids.nextSetBit(from);
+        return next < 0 ? vocabularySize : Math.min(next, vocabularySize);
+    }
+
+    /** The first id whose logit is NaN or at least {@code threshold}; {@code end} if none is. */
+    private int skipBelow(float threshold, int from, int end) {
+        int id = from;
+        while (id < end && values[id] < threshold) {
+            id++;
+        }
+        return id;
     }
 
     /** Makes one token the only candidate. */
@@ -223,35 +266,37 @@ final class Candidates {
     int sample(double uniform) {
         MemorySegment data = data();
         int size = size();
-        float best = maxLogit();
         for (int i = 0; i < size; i++) {
             byId[i] = ((long) id(data, i) << Integer.SIZE) | i;
         }
         Arrays.sort(byId, 0, size);
-        double sum = 0;
         for (int i = 0; i < size; i++) {
-            weights[i] = Math.exp((double) logit(data, (int) byId[i]) - best);
-            sum += weights[i];
+            values[i] = logit(data, (int) byId[i]);
         }
-        return tokenAt(uniform * sum, size);
+        int index = Math.max(0, Softmax.sample(values, size, maxLogit(), 1, uniform));
+        return (int) (byId[index] >>> Integer.SIZE);
     }
 
-    private int tokenAt(double target, int size) {
-        double cumulative = 0;
-        int lastPossible = 0;
-        for (int i = 0; i < size; i++) {
-            cumulative += weights[i];
-            if (weights[i] > 0) {
-                lastPossible = i;
-                if (cumulative > target) {
-                    break;
-                }
-            }
+    /**
+     * Like {@link #sample}, but also from the tokens that the last {@link #fill} prefiltered.
+     *
+     * @param adjusted as for that call; those that are no longer candidates have been banned
+     */
+    int sampleVocabulary(BitSet adjusted, float temperature, double uniform) {
+        for (int id = nextOrEnd(adjusted, 0);
+                id < vocabularySize;
+                id = nextOrEnd(adjusted, id + 1)) {
+            values[id] = Float.NEGATIVE_INFINITY;
         }
-        return (int) (byId[lastPossible] >>> Integer.SIZE);
+        MemorySegment data = data();
+        for (int i = size() - 1; i >= 0; i--) {
+            values[id(data, i)] = logit(data, i);
+        }
+        int id = Softmax.sample(values, vocabularySize, maxLogit(), temperature, uniform);
+        return id < 0 ? argmax() : id;
     }
 
-    private int size() {
+    int size() {
         return (int) array.get(JAVA_LONG, SIZE);
     }
 

@@ -1,15 +1,12 @@
 package coop.sahkar.worker.llama;
 
-import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
-import static java.lang.foreign.ValueLayout.JAVA_INT;
-
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenSampler;
-import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.BitSet;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
@@ -25,10 +22,13 @@ import org.jspecify.annotations.Nullable;
  * Candidates#sample} define the replacement.
  */
 final class LlamaSampler implements TokenSampler {
-    private final SamplerBindings calls;
     private final Candidates candidates;
     private final Sampling sampling;
-    private final @Nullable MemorySegment bias;
+
+    /** The negated logit bias. */
+    private final Map<Integer, Float> biasPenalties = new HashMap<>();
+
+    private final BitSet adjusted = new BitSet();
     private final BitSet banned = new BitSet();
     private final BitSet endTokens = new BitSet();
     private final SamplerChain chain;
@@ -48,14 +48,13 @@ final class LlamaSampler implements TokenSampler {
             IntFunction<byte[]> tokenText,
             Sampling sampling) {
         validate(sampling, candidates.vocabularySize());
-        this.calls = calls;
         this.candidates = candidates;
         this.sampling = sampling;
         grammar =
                 sampling.grammar().isEmpty()
                         ? null
                         : new TokenGrammar(calls, vocabulary, candidates, tokenText, sampling);
-        bias = sampling.logitBias().isEmpty() ? null : openBias(sampling.logitBias());
+        sampling.logitBias().forEach((token, added) -> biasPenalties.put(token, -added));
         sampling.logitBias().forEach((token, added) -> banned.set(token, added <= LogitBias.BAN));
         sampling.stop().tokens().forEach(endTokens::set);
         chain = new SamplerChain(calls, candidates, tokenText, sampling);
@@ -91,19 +90,6 @@ final class LlamaSampler implements TokenSampler {
         }
     }
 
-    private MemorySegment openBias(Map<Integer, Float> biases) {
-        int count = biases.size();
-        try (Arena arena = Arena.ofConfined()) {
-            MemorySegment entries = arena.allocate(JAVA_INT, 2L * count);
-            int index = 0;
-            for (Map.Entry<Integer, Float> entry : biases.entrySet()) {
-                entries.setAtIndex(JAVA_INT, index++, entry.getKey());
-                entries.setAtIndex(JAVA_FLOAT, index++, entry.getValue());
-            }
-            return calls.logitBias(candidates.vocabularySize(), count, entries);
-        }
-    }
-
     /**
      * {@inheritDoc}
      *
@@ -115,12 +101,8 @@ final class LlamaSampler implements TokenSampler {
             throw new IllegalStateException("the sampler is closed");
         }
         require(position >= 0 && position <= history.length, "history is shorter than position");
-        int argmax = argmax(logits, position);
-        boolean modifiesLogits =
-                bias != null || !chain.isEmpty() || sampling.isBelowMinTokens(position);
-        boolean pureGreedy = chain.isGreedy() && !modifiesLogits;
         double uniform = PositionRandom.uniform(sampling.seed(), position);
-        int unconstrained = pureGreedy ? argmax : select(logits, position, history, uniform, null);
+        int unconstrained = select(logits, position, history, uniform, null);
         if (grammar == null) {
             return unconstrained;
         }
@@ -141,10 +123,16 @@ final class LlamaSampler implements TokenSampler {
             int[] history,
             double uniform,
             @Nullable TokenGrammar constraint) {
-        candidates.fill(logits);
-        if (bias != null) {
-            calls.apply(bias, candidates.array());
+        adjusted.clear();
+        biasPenalties.keySet().forEach(adjusted::set);
+        if (sampling.isBelowMinTokens(position)) {
+            adjusted.or(endTokens);
         }
+        chain.markPenalized(adjusted, position, history);
+        boolean unfiltered = constraint == null && chain.isUnfiltered();
+        Prefilter prefilter = constraint == null ? chain.prefilter() : Prefilter.NONE;
+        fill(logits, position, unfiltered ? Prefilter.ARGMAX : prefilter);
+        candidates.penalize(biasPenalties);
         if (constraint != null) {
             constraint.apply(position);
         }
@@ -152,30 +140,22 @@ final class LlamaSampler implements TokenSampler {
             candidates.ban(endTokens);
         }
         candidates.ban(banned);
+        if (unfiltered) {
+            float temperature = chain.applyUnscaled(position, history);
+            return candidates.sampleVocabulary(adjusted, temperature, uniform);
+        }
         chain.apply(position, history);
         return chain.isGreedy() ? candidates.argmax() : candidates.sample(uniform);
     }
 
-    /** Finds the argmax and validates every logit, because samplers cannot handle NaN. */
-    private int argmax(MemorySegment logits, int position) {
-        int best = -1;
-        float bestLogit = Float.NEGATIVE_INFINITY;
-        boolean valid = true;
-        for (int id = 0; id < candidates.vocabularySize(); id++) {
-            float logit = logits.getAtIndex(JAVA_FLOAT, id);
-            valid &= logit < Float.POSITIVE_INFINITY;
-            if (logit > bestLogit) {
-                bestLogit = logit;
-                best = id;
-            }
-        }
-        if (!valid || best < 0) {
+    /** Also validates the logits, because samplers cannot handle NaN. */
+    private void fill(MemorySegment logits, int position, Prefilter prefilter) {
+        if (!candidates.fill(logits, prefilter, adjusted)) {
             throw new IllegalStateException(
                     "the model's output for position "
                             + position
                             + " is not a number; its weights or an upstream stage are damaged");
         }
-        return best;
     }
 
     @Override
@@ -184,9 +164,6 @@ final class LlamaSampler implements TokenSampler {
             return;
         }
         closed = true;
-        if (bias != null) {
-            calls.free(bias);
-        }
         chain.close();
         if (grammar != null) {
             grammar.close();

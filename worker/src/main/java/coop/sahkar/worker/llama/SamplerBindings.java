@@ -15,7 +15,6 @@ final class SamplerBindings {
     private final MethodHandle apply;
     private final MethodHandle accept;
     private final MethodHandle reset;
-    private final MethodHandle logitBias;
     private final MethodHandle topK;
     private final MethodHandle topP;
     private final MethodHandle minP;
@@ -32,8 +31,6 @@ final class SamplerBindings {
         apply = symbols.ofVoid("llama_sampler_apply", ADDRESS, ADDRESS);
         accept = symbols.ofVoid("llama_sampler_accept", ADDRESS, JAVA_INT);
         reset = symbols.ofVoid("llama_sampler_reset", ADDRESS);
-        logitBias =
-                symbols.of("llama_sampler_init_logit_bias", ADDRESS, JAVA_INT, JAVA_INT, ADDRESS);
         topK = symbols.of("llama_sampler_init_top_k", ADDRESS, JAVA_INT);
         topP = symbols.of("llama_sampler_init_top_p", ADDRESS, JAVA_FLOAT, JAVA_LONG);
         minP = symbols.of("llama_sampler_init_min_p", ADDRESS, JAVA_FLOAT, JAVA_LONG);
@@ -81,19 +78,6 @@ final class SamplerBindings {
     void reset(MemorySegment sampler) {
         try {
             reset.invokeExact(sampler);
-        } catch (Throwable t) {
-            throw Symbols.unchecked(t);
-        }
-    }
-
-    /**
-     * Creates a logit bias sampler.
-     *
-     * @param entries {@code count} pairs of token (i32) and bias (f32)
-     */
-    MemorySegment logitBias(int vocabulary, int count, MemorySegment entries) {
-        try {
-            return (MemorySegment) logitBias.invokeExact(vocabulary, count, entries);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

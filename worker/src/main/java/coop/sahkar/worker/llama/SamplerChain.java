@@ -5,7 +5,10 @@ import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.Collections;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.IntFunction;
 
 /**
@@ -26,6 +29,9 @@ final class SamplerChain implements AutoCloseable {
      */
     private static final double MAX_TYPICAL_GAP = 70;
 
+    private static final List<SamplerType> UNFILTERED =
+            List.of(SamplerType.PENALTIES, SamplerType.TEMPERATURE);
+
     private interface Step {
         void apply(int position, int[] history);
     }
@@ -34,6 +40,7 @@ final class SamplerChain implements AutoCloseable {
     private final Candidates candidates;
     private final Sampling sampling;
     private final Sampling.Extended extended;
+    private final List<SamplerType> types;
     private final List<Step> steps = new ArrayList<>();
     private final List<Runnable> cleanup = new ArrayList<>();
 
@@ -51,10 +58,9 @@ final class SamplerChain implements AutoCloseable {
         this.candidates = candidates;
         this.sampling = sampling;
         extended = sampling.extended();
-        for (SamplerType type : order()) {
-            if (isEnabled(type)) {
-                steps.add(open(type, tokenText));
-            }
+        types = order().stream().filter(this::isEnabled).toList();
+        for (SamplerType type : types) {
+            steps.add(open(type, tokenText));
         }
     }
 
@@ -77,9 +83,48 @@ final class SamplerChain implements AutoCloseable {
                 && extended.order().isEmpty();
     }
 
-    /** True if the chain has no steps. */
-    boolean isEmpty() {
-        return steps.isEmpty();
+    /** True if the chain at most applies penalties, and after them a fixed temperature. */
+    boolean isUnfiltered() {
+        return sampling.temperature() > 0
+                && extended.dynatempRange() == 0
+                && Collections.indexOfSubList(UNFILTERED, types) >= 0;
+    }
+
+    /** Applies a chain that {@link #isUnfiltered}, except for its temperature, which it returns. */
+    float applyUnscaled(int position, int[] history) {
+        if (types.contains(SamplerType.PENALTIES)) {
+            steps.getFirst().apply(position, history);
+        }
+        return types.contains(SamplerType.TEMPERATURE) ? sampling.temperature() : 1;
+    }
+
+    /** The prefilter that leaves the chain's result unchanged, given {@link #markPenalized}. */
+    Prefilter prefilter() {
+        for (SamplerType type : types) {
+            if (type != SamplerType.PENALTIES) {
+                return switch (type) {
+                    case TOP_K -> Prefilter.topK(sampling.topK());
+                    case TOP_P -> Prefilter.topP(sampling.topP(), minKeep());
+                    case MIN_P -> Prefilter.minP(sampling.minP(), minKeep());
+                    default -> Prefilter.NONE;
+                };
+            }
+        }
+        return isGreedy() ? Prefilter.ARGMAX : Prefilter.NONE;
+    }
+
+    /** Adds the tokens whose logits the repetition, frequency and presence penalties change. */
+    void markPenalized(BitSet tokens, int position, int[] history) {
+        if (types.contains(SamplerType.PENALTIES)) {
+            int window = sampling.penaltyWindow();
+            for (int i = window < 0 ? 0 : Math.max(0, position - window); i < position; i++) {
+                tokens.set(Objects.checkIndex(history[i], candidates.vocabularySize()));
+            }
+        }
+    }
+
+    private int minKeep() {
+        return Math.max(1, extended.minKeep());
     }
 
     private boolean isEnabled(SamplerType type) {
@@ -98,7 +143,7 @@ final class SamplerChain implements AutoCloseable {
     }
 
     private Step open(SamplerType type, IntFunction<byte[]> tokenText) {
-        int minKeep = Math.max(1, extended.minKeep());
+        int minKeep = minKeep();
         return switch (type) {
             case PENALTIES -> penalties();
             case DRY -> dry(new DryPenalty(extended.dry(), tokenText));
