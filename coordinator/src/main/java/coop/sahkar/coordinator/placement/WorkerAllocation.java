@@ -151,7 +151,8 @@ final class WorkerAllocation {
             // A new leader knows a worker's shards before it knows its traits.
             return (encoder
                             ? worker.traits().has(Capability.ENCODERS)
-                            : worker.traits().architectures().contains(model.architecture()))
+                            : worker.traits().architectures().contains(model.architecture())
+                                    && worker.release().atLeast(model.oldestRelease()))
                     || worker.serving().stream()
                             .anyMatch(shard -> shard.modelId().equals(model.id()));
         }

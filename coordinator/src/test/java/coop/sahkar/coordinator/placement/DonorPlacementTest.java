@@ -285,6 +285,12 @@ class DonorPlacementTest {
                         new PlanInput(
                                 workers, List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
 
+        // An FP8 model needs v0.9 even if an older llama.cpp knows its architecture.
+        List<PlanWorker> older = List.of(worker("older", 8000 * MB, upgraded));
+        PlanInput onOlder =
+                new PlanInput(older, List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256);
+        assertThat(Planner.plan(onOlder).shortfalls().toString())
+                .contains("no online worker can serve");
         assertThat(alone.assignments()).isEmpty();
         assertThat(alone.shortfalls().toString()).contains("Upgrade a worker");
         assertThat(mixed.assignments()).containsOnlyKeys("a", "b", "c");

@@ -4,8 +4,8 @@ import coop.sahkar.worker.stage.StageException;
 import java.util.List;
 
 /**
- * A loaded encoder model. It reads each text whole, in both directions, and keeps no state between
- * batches. Confined to the thread that loaded it.
+ * A loaded encoder model. It reads each text whole, and keeps no state between batches. Confined to
+ * the thread that loaded it.
  */
 public interface Encoder extends AutoCloseable {
     /** The most inputs in one batch. */

@@ -3,6 +3,7 @@ package coop.sahkar.worker.encoder;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.Arrays;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Turns texts into an encoder's inputs. Special tokens that are spelled out in a text stay text.
@@ -10,8 +11,13 @@ import java.util.stream.IntStream;
  * @param maxTokens the longest input, special tokens included
  * @param doublesSeparator whether a pair is {@code <s> query </s></s> text </s>} as in RoBERTa,
  *     instead of BERT's {@code [CLS] query [SEP] text [SEP]}
+ * @param template the prompt that replaces both forms for a causal reranker
  */
-public record EncoderTokenizer(Vocabulary vocabulary, int maxTokens, boolean doublesSeparator) {
+public record EncoderTokenizer(
+        Vocabulary vocabulary,
+        int maxTokens,
+        boolean doublesSeparator,
+        @Nullable RerankTemplate template) {
     /**
      * One input.
      *
@@ -24,6 +30,9 @@ public record EncoderTokenizer(Vocabulary vocabulary, int maxTokens, boolean dou
 
     /** Returns the tokens that precede each text of a query; none for an empty query. */
     int[] prefix(String query, boolean truncate) {
+        if (template != null) {
+            return template.prefix(query, truncate ? maxTokens / 2 : Integer.MAX_VALUE);
+        }
         if (query.isEmpty()) {
             return new int[0];
         }
@@ -39,6 +48,10 @@ public record EncoderTokenizer(Vocabulary vocabulary, int maxTokens, boolean dou
 
     /** Tokenizes a text; without {@code truncate}, the result may exceed {@link #maxTokens}. */
     Input input(int[] prefix, String text, boolean truncate) {
+        if (template != null) {
+            int[] prompt = template.prompt(prefix, text, truncate ? maxTokens : Integer.MAX_VALUE);
+            return new Input(prompt, prompt.length);
+        }
         IntStream own =
                 IntStream.of(vocabulary.tokenize(text, true, false))
                         .skip(prefix.length == 0 ? 0 : 1);

@@ -2,12 +2,15 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 
+import coop.sahkar.model.gguf.CausalReranker;
 import coop.sahkar.model.gguf.EncoderArchitectures;
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.encoder.EncoderTokenizer;
+import coop.sahkar.worker.encoder.RerankTemplate;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageLostException;
@@ -21,7 +24,10 @@ import java.util.List;
 import java.util.OptionalInt;
 import org.jspecify.annotations.Nullable;
 
-/** An encoder model, computed and pooled by llama.cpp. Each input of a batch is a sequence. */
+/**
+ * An encoder model, computed and pooled by llama.cpp. Each input of a batch is a sequence. A {@link
+ * CausalReranker} reads one input at a time instead, in chunks, which keeps its buffers small.
+ */
 public final class LlamaEncoder implements Encoder {
     // enum llama_pooling_type
     private static final int POOLING_OF_MODEL = -1;
@@ -33,6 +39,7 @@ public final class LlamaEncoder implements Encoder {
     private final Runnable onClosed;
     private final EncoderTokenizer tokenizer;
     private final @Nullable SegmentEmbeddings segments;
+    private final boolean causal;
     private final int outputFloats;
     private final BatchInput rows;
     private final Batch batch;
@@ -48,26 +55,29 @@ public final class LlamaEncoder implements Encoder {
                         Math.min(model.trainedContext(), EncoderArchitectures.MAX_TOKENS),
                         assigned.kvCells());
         boolean wordPiece = model.metadata("tokenizer.ggml.model").orElse("").equals("bert");
-        tokenizer = new EncoderTokenizer(model.vocabulary(), maxTokens, !wordPiece);
+        causal = CausalReranker.matches(file.metadata());
+        tokenizer =
+                new EncoderTokenizer(
+                        model.vocabulary(),
+                        maxTokens,
+                        !wordPiece,
+                        causal ? template(model, file) : null);
         boolean reranks = file.tensor(ModelFootprint.CLASSIFIER).isPresent();
-        outputFloats = reranks ? 1 : model.width();
+        outputFloats = causal ? 2 : reranks ? 1 : model.width();
         segments =
                 reranks ? SegmentEmbeddings.of(file, calls, model.width(), maxTokens, arena) : null;
-        int sequences = Math.min(MAX_INPUTS, maxTokens);
+        int sequences = causal ? 1 : Math.min(MAX_INPUTS, maxTokens);
+        int maxRows = causal ? Math.min(ShardBuffers.MAX_ROWS, maxTokens) : maxTokens;
         Span all = new Span(0, model.blocks());
-        rows = new BatchInput(arena, maxTokens, 0);
+        rows = new BatchInput(arena, maxRows, 0);
         batch =
                 new Batch(
-                        new StageShape(all, all.end(), 0, 0, maxTokens, sequences, maxTokens),
+                        new StageShape(all, all.end(), 0, 0, maxTokens, sequences, maxRows),
                         true,
                         arena);
         StageOptions options =
                 new StageOptions(
-                        assigned.threads(),
-                        maxTokens,
-                        sequences,
-                        maxTokens,
-                        StageOptions.KvType.F16);
+                        assigned.threads(), maxTokens, sequences, maxRows, StageOptions.KvType.F16);
         MemorySegment callback = segments == null ? MemorySegment.NULL : segments.callback(arena);
         try {
             context =
@@ -78,6 +88,11 @@ public final class LlamaEncoder implements Encoder {
             arena.close();
             throw e;
         }
+    }
+
+    private static RerankTemplate template(LlamaModel model, GgufFile file) {
+        List<String> parts = CausalReranker.templateParts(file.metadata());
+        return new RerankTemplate(model.vocabulary(), parts.get(0), parts.get(1), parts.get(2));
     }
 
     /**
@@ -115,6 +130,13 @@ public final class LlamaEncoder implements Encoder {
 
     @Override
     public List<float[]> encode(List<EncoderTokenizer.Input> inputs) throws StageException {
+        List<float[]> outputs = new ArrayList<>();
+        if (causal) {
+            for (EncoderTokenizer.Input input : inputs) {
+                outputs.add(new float[] {logit(input.tokens())});
+            }
+            return outputs;
+        }
         rows.clear();
         BitSet secondSegments = new BitSet();
         for (int sequence = 0; sequence < inputs.size(); sequence++) {
@@ -127,24 +149,52 @@ public final class LlamaEncoder implements Encoder {
         if (segments != null) {
             segments.expect(secondSegments);
         }
+        decode();
+        for (int sequence = 0; sequence < inputs.size(); sequence++) {
+            outputs.add(pooled(sequence));
+        }
+        return outputs;
+    }
+
+    /** Returns the log-odds of "yes" against "no" after a causal reranker's prompt. */
+    private float logit(int[] tokens) throws StageException {
+        model.library().abi().truncate(context, 0, 0);
+        for (int first = 0; first < tokens.length; first += ShardBuffers.MAX_ROWS) {
+            rows.clear();
+            int end = Math.min(first + ShardBuffers.MAX_ROWS, tokens.length);
+            for (int position = first; position < end; position++) {
+                rows.add(tokens[position], position, 0, true);
+            }
+            decode();
+        }
+        float[] probabilities = pooled(0);
+        double yes = Math.max(probabilities[0], Float.MIN_VALUE);
+        return (float) Math.log(yes / Math.max(probabilities[1], Float.MIN_VALUE));
+    }
+
+    private void decode() throws StageException {
         int code = calls.decode(context, batch.fill(rows));
         if (code != 0 && model.usesGpu()) {
             model.library().markGpuFailed();
             throw new StageLostException("the GPU failed to encode a batch (code " + code + ")");
         }
-        List<float[]> outputs = new ArrayList<>();
-        for (int sequence = 0; sequence < inputs.size(); sequence++) {
-            MemorySegment pooled = calls.pooledOutput(context, sequence);
-            if (code != 0
-                    || pooled.address() == 0
-                    || (segments != null && !segments.wasApplied())) {
-                throw new StageException(
-                        "llama.cpp %s could not encode a batch (code %d); see its log for the reason"
-                                .formatted(model.library().release(), code));
-            }
-            outputs.add(pooled.reinterpret((long) outputFloats * Float.BYTES).toArray(JAVA_FLOAT));
+        if (code != 0 || (segments != null && !segments.wasApplied())) {
+            throw failure(code);
         }
-        return outputs;
+    }
+
+    private float[] pooled(int sequence) throws StageException {
+        MemorySegment pooled = calls.pooledOutput(context, sequence);
+        if (pooled.address() == 0) {
+            throw failure(0);
+        }
+        return pooled.reinterpret((long) outputFloats * Float.BYTES).toArray(JAVA_FLOAT);
+    }
+
+    private StageException failure(int code) {
+        return new StageException(
+                "llama.cpp %s could not encode a batch (code %d); see its log for the reason"
+                        .formatted(model.library().release(), code));
     }
 
     @Override

@@ -58,7 +58,7 @@ class EncoderEngineTest {
     private final class FakeEncoder implements Encoder {
         @Override
         public EncoderTokenizer tokenizer() {
-            return new EncoderTokenizer(new Characters(), MAX_TOKENS, false);
+            return new EncoderTokenizer(new Characters(), MAX_TOKENS, false, null);
         }
 
         @Override
@@ -175,8 +175,8 @@ class EncoderEngineTest {
 
     @Test
     void pairsHaveTheirModelsSeparatorsAlsoWhenTruncated() {
-        EncoderTokenizer bert = new EncoderTokenizer(new Characters(), 10, false);
-        EncoderTokenizer roberta = new EncoderTokenizer(new Characters(), 10, true);
+        EncoderTokenizer bert = new EncoderTokenizer(new Characters(), 10, false, null);
+        EncoderTokenizer roberta = new EncoderTokenizer(new Characters(), 10, true, null);
 
         Input pair = bert.input(bert.prefix("q", false), "doc", false);
 

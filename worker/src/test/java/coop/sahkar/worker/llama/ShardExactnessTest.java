@@ -40,6 +40,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
@@ -233,6 +234,83 @@ class ShardExactnessTest {
                 }
             }
         }
+    }
+
+    /** Checks chains of the edited model, and that its logits differ from the other model's. */
+    private void assertEditMattersAndSurvivesSplitting(Path other, Path edited, int vocabulary)
+            throws Exception {
+        LlamaLibrary library = TestModels.preferred();
+        assumeTrue(library.isAtLeast(LlamaRelease.V0_9), "needs the bundled llama.cpp");
+        try (Arena arena = Arena.ofConfined();
+                GgufFile file = GgufFile.open(edited)) {
+            GgufManifest manifest = ManifestBuilder.build(file, "edited", 1, ProgressListener.NONE);
+            List<float[]> whole;
+            try (Chain unsharded = Chain.of(arena, library, List.of(edited), manifest);
+                    Chain without = Chain.of(arena, library, List.of(other), manifest)) {
+                whole = unsharded.run(vocabulary);
+                assertThat(without.run(vocabulary).toArray()).isNotEqualTo(whole.toArray());
+            }
+            for (int stages : List.of(1, 3)) {
+                try (Chain chain =
+                        Chain.of(arena, library, writeShards(file, manifest, stages), manifest)) {
+                    assertSameBits(chain.run(vocabulary), whole, stages);
+                }
+            }
+        }
+    }
+
+    @Test
+    void fp8WeightsKeepTheirScales() throws Exception {
+        Path plain = folder.resolve("plain.gguf");
+        RandomModel random = RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1);
+        random.write(plain, ProgressListener.NONE);
+        EditedModel edited =
+                new EditedModel(plain)
+                        .fp8("blk.3.ffn_down.weight")
+                        .scalar("blk.3.ffn_down.scale", 0.5f)
+                        .fp8("output.weight");
+
+        assertEditMattersAndSurvivesSplitting(
+                edited.write(folder.resolve("unscaled.gguf")),
+                edited.scalar("output.scale", 0.25f).write(folder.resolve("scaled.gguf")),
+                random.vocabulary());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "QWEN35, false, true, true",
+        "QWEN3, true, true, false",
+        "LLAMA, false, true, false",
+        "LLAMA, false, false, true"
+    })
+    void hadamardRotationsStayWithTheirTensors(
+            Architecture architecture, boolean tied, boolean rotatedEmbedding, boolean foldedOutput)
+            throws Exception {
+        Path plain = folder.resolve("plain.gguf");
+        RandomModel random =
+                RandomModel.small(architecture, TensorType.Q8_0, 1).withBlocks(12).withTied(tied);
+        random.write(plain, ProgressListener.NONE);
+        List<String> folded = new ArrayList<>(foldedOutput ? List.of("output.weight") : List.of());
+        for (int block = 0; block < random.blocks(); block++) {
+            folded.add("blk.%d.%s.weight".formatted(block, block % 3 == 0 ? "ffn_up" : "ffn_down"));
+        }
+        List<String> rotated = rotatedEmbedding ? List.of("token_embd.weight") : List.of();
+        EditedModel edited =
+                new EditedModel(plain)
+                        .keys(keys ->
+                                keys.u32("prism.hadamard.version", tied ? 2 : 1)
+                                        .flag("prism.hadamard.tied_output", tied)
+                                        .u32("prism.hadamard.block_size", 32)
+                                        .text(
+                                                "prism.hadamard.transform",
+                                                "normalized-sylvester-walsh-hadamard")
+                                        .text("prism.hadamard.axis", "input-last-dimension")
+                                        .text("prism.hadamard.sign_mode", "identity")
+                                        .texts("prism.hadamard.weight_names", folded)
+                                        .texts("prism.hadamard.inverse_weight_names", rotated));
+
+        assertEditMattersAndSurvivesSplitting(
+                plain, edited.write(folder.resolve("rotated.gguf")), random.vocabulary());
     }
 
     static Stream<Arguments> largestGemmas() {

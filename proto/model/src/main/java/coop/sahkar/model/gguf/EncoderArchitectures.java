@@ -26,8 +26,17 @@ public final class EncoderArchitectures {
         return ALL.contains(architecture);
     }
 
+    /** True if the model is served as an encoder, as a {@link CausalReranker} is too. */
+    static boolean isEncoder(Metadata metadata) {
+        return contains(metadata.text("general.architecture").orElse(""))
+                || CausalReranker.matches(metadata);
+    }
+
     /** Explains why an encoder yields neither one vector nor one score per text; else empty. */
     static Optional<String> outputProblem(GgufManifest manifest) {
+        if (!contains(manifest.architecture())) {
+            return CausalReranker.outputProblem(manifest);
+        }
         String prefix = manifest.architecture() + ".";
         Optional<TensorEntry> classifier = manifest.tensor(ModelFootprint.CLASSIFIER);
         if (classifier.isPresent()) {
@@ -54,12 +63,17 @@ public final class EncoderArchitectures {
 
     /**
      * The memory needs of an encoder. Footprints assume batches of {@link ShardBuffers#MAX_ROWS}
-     * rows, so the activations of the longest text are divided among that many.
+     * rows, so the activations of the longest text are divided among that many. A {@link
+     * CausalReranker} computes such batches, and has a KV cache.
      */
     static MemoryProfile memoryProfile(ModelShape shape) {
+        LayerBytes none = LayerBytes.uniform(shape.blockCount(), 0);
+        if (!contains(shape.id())) {
+            LayerBytes kv = new LayerBytes(shape.kvBytesPerPosition());
+            return new MemoryProfile(kv, none, false, 0, shape.activationsPerRow(), true);
+        }
         long rows = shape.contextLength();
         long floats = rows * (shape.activationsPerRow() + MASK_FLOATS * rows);
-        LayerBytes none = LayerBytes.uniform(shape.blockCount(), 0);
         int perRow = Math.clamp(Math.ceilDiv(floats, ShardBuffers.MAX_ROWS), 0, Integer.MAX_VALUE);
         return new MemoryProfile(none, none, false, 0, perRow, true);
     }

@@ -10,7 +10,7 @@ public final class GgufFileName {
 
     private static final Pattern QUANTIZATION =
             Pattern.compile(
-                    "(?i)(?<![A-Z0-9])((UD-)?(I?Q\\d(_(?!IMAT)[A-Z0-9]+)*|TQ\\d_\\d|MXFP4(_MOE)?|NVFP4)|BF16|F16|F32|FP16)(?![A-Z0-9])");
+                    "(?i)(?<![A-Z0-9])((UD-)?(I?Q\\d(_(?!IMAT)[A-Z0-9]+)*|TQ\\d_\\d|MXFP4(_MOE)?|NVFP4)|F8_E4M3|BF16|F16|F32|FP16)(?![A-Z0-9])");
 
     /** What browsers and file managers append to the name of a second copy. */
     private static final Pattern COPY_SUFFIX =

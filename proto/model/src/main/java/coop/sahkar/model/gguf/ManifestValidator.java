@@ -50,6 +50,11 @@ public final class ManifestValidator {
                                 .equals(GgufManifest.filterMetadata(manifest.metadata()))
                         || metadata.keys().size() != manifest.keyValues().count(),
                 "its metadata is not that of the published file");
+        if (CausalReranker.matches(metadata) && CausalReranker.templateParts(metadata).isEmpty()) {
+            throw validator.rejection(
+                    "it is a reranker without a prompt for a query and a document (%s); convert it with a current llama.cpp"
+                            .formatted(CausalReranker.TEMPLATE_KEY));
+        }
         long tokens = metadata.arrayLength("tokenizer.ggml.tokens");
         validator.rejectIf(
                 tokens != manifest.vocabulary(),
@@ -83,7 +88,7 @@ public final class ManifestValidator {
         ModelShape shape = ModelShape.of(manifest.metadata(), names, displayName);
         checkModelTensors(shape);
         checkDerived(shape);
-        if (EncoderArchitectures.contains(shape.id())) {
+        if (EncoderArchitectures.isEncoder(manifest.metadata())) {
             Optional<String> problem = EncoderArchitectures.outputProblem(manifest);
             if (problem.isPresent()) {
                 throw rejection(problem.get());
@@ -192,13 +197,14 @@ public final class ManifestValidator {
                     block.isPresent()
                             ? block.getAsInt() < shape.blockCount() + shape.mtpBlocks()
                             : shape.allowsGlobalTensor(tensor.name());
-            rejectIf(
-                    !known,
-                    "the tensor %s does not belong in a model with %d layers and the architecture %s"
-                            .formatted(
-                                    GgufCursor.sanitize(tensor.name()),
-                                    shape.blockCount(),
-                                    shape.id()));
+            if (!known) {
+                throw rejection(
+                        "the tensor %s does not belong in a model with %d layers and the architecture %s; use a file from llama.cpp's own converter"
+                                .formatted(
+                                        GgufCursor.sanitize(tensor.name()),
+                                        shape.blockCount(),
+                                        shape.id()));
+            }
             if (block.isPresent() && block.getAsInt() < shape.blockCount()) {
                 blocks.get(block.getAsInt()).add(TensorNames.inBlock(tensor.name()));
             } else if (block.isEmpty()) {
@@ -211,17 +217,19 @@ public final class ManifestValidator {
         }
     }
 
-    /** llama.cpp loads these scales only for an NVFP4 output matrix, and aborts if that is tied. */
+    /** Only an NVFP4 or FP8 output matrix has these scales; llama.cpp aborts if that is tied. */
     private void checkOutputScales() throws GgufException {
-        boolean nvfp4 =
+        boolean scalable =
                 manifest.tensor(TensorNames.OUTPUT)
-                        .filter(output -> output.type() == TensorType.NVFP4)
+                        .filter(output ->
+                                output.type() == TensorType.NVFP4
+                                        || output.type() == TensorType.F8_E4M3)
                         .isPresent();
         for (TensorEntry tensor : manifest.tensors()) {
             rejectIf(
                     TensorNames.OUTPUT_SCALES.contains(tensor.name())
-                            && !(nvfp4 && tensor.shape().equals(List.of(1L))),
-                    "the tensor %s must be a single value that scales an NVFP4 %s"
+                            && !(scalable && tensor.shape().equals(List.of(1L))),
+                    "the tensor %s must be a single value that scales an NVFP4 or FP8 %s"
                             .formatted(tensor.name(), TensorNames.OUTPUT));
         }
     }

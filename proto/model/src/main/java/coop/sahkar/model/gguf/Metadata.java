@@ -138,6 +138,16 @@ public final class Metadata {
                                 .toList());
     }
 
+    /** The strings in the array under {@code key}; none if it is not an array of strings. */
+    public List<String> texts(String key) {
+        if (elementType(key).orElse(ValueType.ARRAY) != ValueType.STRING) {
+            return List.of();
+        }
+        return array(key).orElseThrow().items().stream()
+                .map(item -> ((MetadataValue.StringValue) item).value())
+                .toList();
+    }
+
     /** How many items the array under {@code key} has, without decoding it; 0 if there is none. */
     public long arrayLength(String key) {
         Entry entry = entries.get(key);

@@ -67,6 +67,13 @@ public final class MetadataBuilder {
                         .toList());
     }
 
+    public MetadataBuilder texts(String key, List<String> values) {
+        return array(
+                key,
+                ValueType.STRING,
+                values.stream().<MetadataValue>map(MetadataValue.StringValue::new).toList());
+    }
+
     public Metadata build() {
         long size = 0;
         for (Map.Entry<String, Pair> pair : pairs.entrySet()) {

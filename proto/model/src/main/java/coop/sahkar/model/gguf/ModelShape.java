@@ -2,7 +2,6 @@ package coop.sahkar.model.gguf;
 
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -74,8 +73,8 @@ record ModelShape(
 
     /** True if this model may contain the given tensor, which belongs to no layer. */
     boolean allowsGlobalTensor(String tensor) {
-        return splitPoints.units() == 1
-                || (tensor.equals(ModelFootprint.PER_LAYER_EMBEDDING)
+        return (splitPoints.units() == 1 && TensorNames.isUnsplitGlobal(tensor))
+                || (TensorNames.PER_LAYER_TABLE.contains(tensor)
                         && architecture.hasHyperConnections())
                 || TensorNames.isKnownGlobal(tensor)
                 || (tensor.equals(TensorNames.POSITION_EMBEDDING)
@@ -101,6 +100,10 @@ record ModelShape(
 
         ModelShape parse(Collection<String> tensors) throws GgufException {
             String id = architectureId();
+            Optional<String> ollama = OllamaFormats.problem(metadata, tensors);
+            if (ollama.isPresent()) {
+                throw unsupported(ollama.get());
+            }
             Architecture architecture =
                     Architecture.ofId(id)
                             .orElseThrow(() -> unsupported(UnsupportedArchitectures.explain(id)));
@@ -120,7 +123,7 @@ record ModelShape(
                         "a %s model with fewer than %d layers is not supported; use a larger one"
                                 .formatted(id, architecture.grain()));
             }
-            if (EncoderArchitectures.contains(id)) {
+            if (EncoderArchitectures.isEncoder(metadata)) {
                 context = Math.min(context, EncoderArchitectures.MAX_TOKENS);
             } else {
                 checkPoolingType();
@@ -200,7 +203,9 @@ record ModelShape(
         }
 
         private int granularity(Architecture architecture, int totalBlocks, int blocks) {
-            if (isUnsplittable(architecture, blocks)) {
+            if (isUnsplittable(architecture, blocks)
+                    || CausalReranker.matches(metadata)
+                    || !TensorNameKeys.allowSplitting(metadata, blocks)) {
                 return blocks;
             }
             return switch (architecture) {
@@ -252,6 +257,11 @@ record ModelShape(
          */
         private void checkPoolingType() throws GgufException {
             long pooling = metadata.integer(prefix + "pooling_type").orElse(POOLING_NONE);
+            if (pooling == CausalReranker.POOLING_RANK) {
+                throw unsupported(
+                        "it is a reranker with a classifier (%spooling_type is %d); use one with the architecture bert or qwen3"
+                                .formatted(prefix, pooling));
+            }
             if (pooling != POOLING_NONE && pooling != POOLING_LAST) {
                 throw unsupported(
                         "it pools embeddings over all tokens (%spooling_type is %d), but only"

@@ -10,6 +10,7 @@ import coop.sahkar.proto.memory.MtpProfile;
 import coop.sahkar.proto.memory.ProjectorProfile;
 import java.util.Collections;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
@@ -20,6 +21,9 @@ import java.util.Optional;
  * @param splitPoints where the model may be split
  */
 public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
+    /** The typical size of a tokenizer's metadata, per token. */
+    private static final long TOKEN_BYTES = 50;
+
     /**
      * Computes the sizes from a manifest.
      *
@@ -46,6 +50,33 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
     public static ModelSizes of(GgufModel model, Optional<Projector> projector)
             throws GgufException {
         return of(model).plus(projector, model.metadata());
+    }
+
+    /**
+     * Estimates the sizes of a model whose tensors are unknown. Its layers are taken to be equal,
+     * and its embedding and output matrix to have six bits per weight.
+     *
+     * @throws GgufException if the pool could not serve the model
+     */
+    public static ModelSizes estimate(
+            Metadata metadata,
+            long fileBytes,
+            int vocabulary,
+            boolean tied,
+            Optional<Projector> projector)
+            throws GgufException {
+        ModelShape shape = ModelShape.of(metadata, List.of(), "the model");
+        long matrixBytes = (long) shape.width() * vocabulary * 6 / Byte.SIZE;
+        Map<String, Long> tensors = new LinkedHashMap<>(Map.of(TensorNames.EMBEDDING, matrixBytes));
+        if (!tied) {
+            tensors.put(TensorNames.OUTPUT, matrixBytes);
+        }
+        long layerBytes = (fileBytes - tensors.size() * matrixBytes) / shape.blockCount();
+        for (int block = 0; block < shape.blockCount(); block++) {
+            tensors.put(TensorNames.inBlock(block, "weights"), layerBytes);
+        }
+        return of(metadata, "the model", tensors, vocabulary, TOKEN_BYTES * vocabulary)
+                .plus(projector, metadata);
     }
 
     private ModelSizes plus(Optional<Projector> projector, Metadata model) {
@@ -102,7 +133,7 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
                                 tensors.keySet())
                         .profile(tensors, Collections.max(shape.kvBytesPerPosition()));
         MemoryProfile profile =
-                EncoderArchitectures.contains(shape.id())
+                EncoderArchitectures.isEncoder(metadata)
                         ? EncoderArchitectures.memoryProfile(shape)
                         : new MemoryProfile(
                                 new LayerBytes(shape.kvBytesPerPosition()),

@@ -53,8 +53,6 @@ public record Projector(
     /** Describes a projector from its header. */
     public static Projector of(GgufModel file, String sha256, String path) {
         Metadata metadata = file.metadata();
-        long floatsPerPatch =
-                8 * size(metadata, "embedding_length") + 2 * size(metadata, "feed_forward_length");
         String type = type(metadata);
         boolean causalGemma4 =
                 type.equals("gemma4v")
@@ -63,8 +61,14 @@ public record Projector(
                 file.fileBytes(),
                 sha256,
                 path,
-                PIXEL_BYTES + MAX_PATCHES * floatsPerPatch * Float.BYTES,
+                bufferBytes(
+                        size(metadata, "embedding_length"), size(metadata, "feed_forward_length")),
                 NON_CAUSAL_TYPES.contains(type) && !causalGemma4);
+    }
+
+    /** The buffers of a vision encoder with these widths. */
+    public static long bufferBytes(long width, long feedForward) {
+        return PIXEL_BYTES + MAX_PATCHES * (8 * width + 2 * feedForward) * Float.BYTES;
     }
 
     private static long size(Metadata metadata, String key) {
@@ -89,7 +93,7 @@ public record Projector(
                 .equals(Optional.of(new MetadataValue.BoolValue(true)))) {
             return Optional.of("it has no vision encoder");
         }
-        if (EncoderArchitectures.contains(architecture)
+        if (EncoderArchitectures.isEncoder(model.metadata())
                 || model.metadata().type(architecture + ".deepstack_mapping").isPresent()) {
             return Optional.of(
                     "images are not supported for this %s model".formatted(architecture));

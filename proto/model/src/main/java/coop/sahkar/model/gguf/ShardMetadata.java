@@ -80,12 +80,20 @@ final class ShardMetadata {
      * @param source all key-value pairs of the published file; tokenizer keys may be absent if the
      *     span does not need them
      * @param mtp whether the shard has the {@link MtpBlock}
+     * @param tensors the shard's tensors
      */
-    static Metadata of(GgufManifest manifest, Span span, Metadata source, boolean mtp) {
-        return new ShardMetadata(manifest, span, source, mtp).build();
+    static Metadata of(
+            GgufManifest manifest,
+            Span span,
+            Metadata source,
+            boolean mtp,
+            List<ShardTensor> tensors) {
+        MetadataBuilder builder = new ShardMetadata(manifest, span, source, mtp).keys();
+        new TensorNameKeys(source, tensors).rewrite(builder);
+        return builder.build();
     }
 
-    private Metadata build() {
+    private MetadataBuilder keys() {
         boolean needsTokenizer = manifest.needsTokenizer(span);
         MetadataBuilder builder = new MetadataBuilder();
         builder.copy(source, this::keeps);
@@ -138,7 +146,7 @@ final class ShardMetadata {
         builder.u32(FIRST_KEY, span.first());
         builder.u32(END_KEY, span.end());
         builder.u32(BLOCKS_KEY, manifest.blockCount());
-        return builder.build();
+        return builder;
     }
 
     private boolean keeps(String key) {

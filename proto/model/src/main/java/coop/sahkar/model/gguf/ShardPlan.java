@@ -1,7 +1,6 @@
 package coop.sahkar.model.gguf;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalInt;
@@ -72,11 +71,12 @@ public final class ShardPlan {
             ManifestValidator.validateKeyValues(manifest, keyValues);
         }
         boolean withMtp = mtp && canHaveMtp(manifest, span);
+        List<ShardTensor> tensors = new TensorSelector(manifest, span, withMtp).select();
         return new ShardPlan(
                 manifest.id(),
                 span,
-                ShardMetadata.of(manifest, span, keyValues, withMtp),
-                new TensorSelector(manifest, span, withMtp).select());
+                ShardMetadata.of(manifest, span, keyValues, withMtp, tensors),
+                tensors);
     }
 
     /** True for the tail of a model that has a usable multi-token prediction block. */
@@ -183,7 +183,7 @@ public final class ShardPlan {
             boolean unsplit = span.length() == manifest.blockCount();
             return TensorNames.SHARED.contains(name)
                     || (tail && TensorNames.OUTPUT_SCALES.contains(name))
-                    || (span.isHead() && name.equals(ModelFootprint.PER_LAYER_EMBEDDING))
+                    || (span.isHead() && TensorNames.PER_LAYER_TABLE.contains(name))
                     || (unsplit
                             && !Set.of(TensorNames.EMBEDDING, TensorNames.OUTPUT).contains(name));
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.model.gguf;
 
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.OptionalInt;
 import java.util.Set;
 
@@ -9,8 +10,12 @@ public final class TensorNames {
     static final String OUTPUT = "output.weight";
     static final String OUTPUT_NORM = "output_norm.weight";
 
-    /** Per-tensor scales of an NVFP4 output matrix. */
+    /** Per-tensor scales of an NVFP4 or FP8 output matrix. */
     static final Set<String> OUTPUT_SCALES = Set.of("output.scale", "output.input_scale");
+
+    /** A head's table of per-layer embeddings, and its scale if it is stored in FP8. */
+    static final Set<String> PER_LAYER_TABLE =
+            Set.of(ModelFootprint.PER_LAYER_EMBEDDING, "per_layer_token_embd.scale");
 
     /** lfm2's name for the output norm. */
     static final String OUTPUT_NORM_LFM2 = "token_embd_norm.weight";
@@ -37,6 +42,25 @@ public final class TensorNames {
                     "rope_freqs.weight",
                     "rope_factors_long.weight",
                     "rope_factors_short.weight");
+
+    /** The stems of further tensors outside the layers, which only an unsplit model may have. */
+    private static final Set<String> UNSPLIT_STEMS =
+            Set.of(
+                    "token_embd_norm",
+                    "output",
+                    "position_embd",
+                    "token_types",
+                    "cls",
+                    "cls.output",
+                    "cls.norm",
+                    "dense_2",
+                    "dense_3",
+                    "output_res_score",
+                    "per_layer_token_embd",
+                    "per_layer_model_proj",
+                    "per_layer_proj_norm",
+                    "altup_proj",
+                    "altup_unembd_proj");
 
     private static final String BLOCK_PREFIX = "blk.";
     private static final int MAX_BLOCK_DIGITS = 6;
@@ -65,6 +89,11 @@ public final class TensorNames {
 
     static String inBlock(int block, String suffix) {
         return BLOCK_PREFIX + block + "." + suffix;
+    }
+
+    /** True if llama.cpp loads this tensor outside the layers for some model that runs whole. */
+    static boolean isUnsplitGlobal(String name) {
+        return UNSPLIT_STEMS.contains(name.replaceFirst("\\.(weight|bias|scale)$", ""));
     }
 
     /** True if shards support this tensor, which belongs to no layer. */

@@ -44,7 +44,8 @@ public enum TensorType {
     MXFP4(39, 32, 17),
     NVFP4(40, 64, 36),
     Q1_0(41, 128, 18),
-    Q2_0(42, 64, 18);
+    Q2_0(42, 64, 18),
+    F8_E4M3(43, 1, 1);
 
     private static final List<TensorType> ALL = List.of(values());
 
@@ -85,6 +86,7 @@ public enum TensorType {
     /** The oldest supported llama.cpp release that implements this type. */
     public LlamaRelease minRelease() {
         return switch (this) {
+            case F8_E4M3 -> LlamaRelease.V0_9;
             case MXFP4, NVFP4, Q1_0, Q2_0 -> LlamaRelease.V0_5;
             case F32,
                     F16,

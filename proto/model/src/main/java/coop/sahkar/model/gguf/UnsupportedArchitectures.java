@@ -62,7 +62,14 @@ public final class UnsupportedArchitectures {
         register(
                 "it generates speech, and pools generate text",
                 SUGGESTION,
-                Set.of("pockettts", "qwen3tts", "wavtokenizer-dec"));
+                Set.of(
+                        "kokoro",
+                        "moshi",
+                        "pockettts",
+                        "qwen3tts",
+                        "tiny-voca",
+                        "wavtokenizer-dec",
+                        "zonos3"));
         register(
                 "it scores tokens instead of generating them",
                 SUGGESTION,
@@ -79,6 +86,7 @@ public final class UnsupportedArchitectures {
                         "cogvlm",
                         "cohere2moe",
                         "deepseek2-ocr",
+                        "domynedge",
                         "dots3note",
                         "flint",
                         "graniteswitch",
@@ -86,7 +94,10 @@ public final class UnsupportedArchitectures {
                         "hunyuan_vl",
                         "hy_v3",
                         "hy_v4",
+                        "inkling2",
+                        "inkling2_loop",
                         "k2-horizon",
+                        "kimi-k31",
                         "kolibri1",
                         "lfm3",
                         "limite",
@@ -99,10 +110,13 @@ public final class UnsupportedArchitectures {
                         "muse-glimmer",
                         "muse-spark",
                         "paddleocr",
+                        "ricursive",
                         "sensenova_u1",
                         "spark2_5",
                         "starcoder",
-                        "talkie"));
+                        "talkie",
+                        "xing4_0",
+                        "zaya1"));
     }
 
     private UnsupportedArchitectures() {}

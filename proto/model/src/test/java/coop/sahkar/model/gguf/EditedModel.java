@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
+import java.util.function.Consumer;
 
 /** A copy of a small model in memory, to be changed and written to another file. */
 public final class EditedModel {
@@ -18,6 +19,9 @@ public final class EditedModel {
 
     /** 1.0 as an unsigned E4M3 number. */
     private static final byte NVFP4_SCALE = 0x38;
+
+    /** The sign, the two low bits of the exponent, and the mantissa. */
+    private static final byte SMALL_FP8_BITS = (byte) 0x9f;
 
     private final Map<String, GgufLayout.TensorSpec> slots = new LinkedHashMap<>();
     private final Map<String, byte[]> data = new LinkedHashMap<>();
@@ -56,6 +60,32 @@ public final class EditedModel {
             }
         }
         return put(name, TensorType.NVFP4, shape, bytes);
+    }
+
+    /** Replaces a matrix with random FP8 weights below 1/8. */
+    public EditedModel fp8(String name) {
+        List<Long> shape = Objects.requireNonNull(slots.get(name)).shape();
+        byte[] bytes = new byte[Math.toIntExact(TensorType.F8_E4M3.bytes(shape))];
+        new Random(1).nextBytes(bytes);
+        for (int i = 0; i < bytes.length; i++) {
+            bytes[i] &= SMALL_FP8_BITS;
+        }
+        return put(name, TensorType.F8_E4M3, shape, bytes);
+    }
+
+    public byte[] data(String name) {
+        return Objects.requireNonNull(data.get(name)).clone();
+    }
+
+    public EditedModel remove(String name) {
+        slots.remove(name);
+        data.remove(name);
+        return this;
+    }
+
+    public EditedModel keys(Consumer<MetadataBuilder> change) {
+        change.accept(metadata);
+        return this;
     }
 
     public EditedModel text(String key, String value) {

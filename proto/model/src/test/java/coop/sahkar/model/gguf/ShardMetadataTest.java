@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -84,6 +85,70 @@ class ShardMetadataTest {
                 .containsExactly(
                         2 * perHead, 4 * perHead, 2 * perHead, 8 * perHead, 2 * perHead, perHead);
         assertThat(sizes.kvBytesPerPosition().sum(new Span(1, 4))).isEqualTo(14 * perHead);
+    }
+
+    private static List<MetadataValue> flags(Boolean... values) {
+        return Stream.of(values).<MetadataValue>map(MetadataValue.BoolValue::new).toList();
+    }
+
+    @Test
+    void perTensorPrecisionsAreFilteredAndRenumbered() throws Exception {
+        String names = "general.tensor_extra.name";
+        String precisions = "general.tensor_extra.prec_a4";
+        List<String> all = List.of("blk.0.ffn_up.weight", "blk.4.ffn_down.weight", "output.weight");
+        GgufManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
+                        keys ->
+                                keys.texts(names, all)
+                                        .array(
+                                                precisions,
+                                                ValueType.BOOL,
+                                                flags(true, false, true)),
+                        Map.of());
+
+        Metadata tail = ShardPlan.of(manifest, new Span(4, 6), published).metadata();
+
+        assertThat(tail.texts(names)).containsExactly("blk.0.ffn_down.weight", "token_embd.weight");
+        assertThat(tail.array(precisions).orElseThrow().items()).isEqualTo(flags(false, true));
+        assertThat(ShardPlan.of(manifest, new Span(1, 4), published).metadata().texts(names))
+                .isEmpty();
+        assertThat(ShardPlan.of(manifest, new Span(0, 6), published).metadata().texts(names))
+                .isEqualTo(all);
+    }
+
+    @Test
+    void aModelWithHadamardRotationsInOnlySomeLayersRunsWhole() throws Exception {
+        GgufManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
+                        keys ->
+                                keys.texts(
+                                        "prism.hadamard.weight_names",
+                                        List.of("blk.2.ffn_up.weight")),
+                        Map.of());
+
+        assertThat(manifest.splitPoints().units()).isOne();
+    }
+
+    @Test
+    void theScaleOfAnFp8TableStaysWithTheTable() throws Exception {
+        String scale = "per_layer_token_embd.scale";
+        GgufManifest manifest =
+                publish(
+                        RandomModel.small(Architecture.QWEN4EXP, TensorType.Q4_0, 1),
+                        keys -> keys,
+                        Map.of(
+                                scale,
+                                new GgufLayout.TensorSpec(scale, TensorType.F32, List.of(1L))));
+        Cuts cuts = manifest.splitPoints();
+
+        assertThat(ShardPlan.of(manifest, cuts.span(0, 1), published).tensors())
+                .extracting(ShardTensor::name)
+                .contains(scale);
+        assertThat(ShardPlan.of(manifest, cuts.span(1, cuts.units()), published).tensors())
+                .extracting(ShardTensor::name)
+                .doesNotContain(scale);
     }
 
     @Test

@@ -136,6 +136,7 @@ class HubClientTest {
         "model.IQ3_XXS.gguf, IQ3_XXS",
         "Qwen3-4B-Q8_0.gguf, Q8_0",
         "model-fp16.gguf, F16",
+        "model-F8_E4M3.gguf, F8_E4M3",
         "ggml-model.gguf, ''"
     })
     void parsesTheQuantizationFromCommonFileNames(String path, String quantization) {

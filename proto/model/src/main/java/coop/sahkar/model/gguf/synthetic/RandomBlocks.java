@@ -74,7 +74,8 @@ final class RandomBlocks {
                     MXFP4,
                     NVFP4,
                     Q1_0,
-                    Q2_0 ->
+                    Q2_0,
+                    F8_E4M3 ->
                     throw new IllegalArgumentException(
                             "random weights are not supported for " + type);
         }

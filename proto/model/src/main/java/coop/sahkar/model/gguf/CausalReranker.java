@@ -1,0 +1,66 @@
+package coop.sahkar.model.gguf;
+
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/**
+ * A decoder that llama.cpp's converter has made a reranker, such as Qwen3-Reranker. Its classifier
+ * holds the output matrix's rows for "yes" and "no", and the rest of that matrix may be absent. It
+ * is therefore served like an encoder: whole, with llama.cpp's rank pooling, and never for chats.
+ */
+public final class CausalReranker {
+    /** The key of its prompt. */
+    static final String TEMPLATE_KEY = "tokenizer.chat_template.rerank";
+
+    /** The architectures whose classifier llama.cpp follows with a softmax. */
+    private static final Set<String> ARCHITECTURES = Set.of("qwen3", "qwen3vl");
+
+    private static final List<String> LABELS = List.of("yes", "no");
+    private static final String QUERY = "{query}";
+    private static final String DOCUMENT = "{document}";
+
+    // enum llama_pooling_type
+    static final long POOLING_RANK = 4;
+
+    private CausalReranker() {}
+
+    /** True if the metadata is that of such a model. */
+    public static boolean matches(Metadata metadata) {
+        String id = metadata.text("general.architecture").orElse("");
+        return ARCHITECTURES.contains(id)
+                && metadata.integer(id + ".pooling_type").orElse(0) == POOLING_RANK;
+    }
+
+    /**
+     * Returns the prompt's text before the query, between it and the document, and after that;
+     * empty if the model has no such prompt.
+     */
+    public static List<String> templateParts(Metadata metadata) {
+        String template = metadata.text(TEMPLATE_KEY).orElse("");
+        int query = template.indexOf(QUERY);
+        int document = template.indexOf(DOCUMENT);
+        return query < 0 || document < query
+                ? List.of()
+                : List.of(
+                        template.substring(0, query),
+                        template.substring(query + QUERY.length(), document),
+                        template.substring(document + DOCUMENT.length()));
+    }
+
+    /** Explains why its classifier gives no score; else empty. */
+    static Optional<String> outputProblem(GgufManifest manifest) {
+        List<Long> shape = List.of((long) manifest.width(), (long) LABELS.size());
+        String labelsKey = manifest.architecture() + ".classifier.output_labels";
+        boolean scores =
+                manifest.tensor(ModelFootprint.CLASSIFIER)
+                                .filter(classifier -> classifier.shape().equals(shape))
+                                .isPresent()
+                        && manifest.metadata().texts(labelsKey).equals(LABELS);
+        return scores
+                ? Optional.empty()
+                : Optional.of(
+                        "it has rank pooling, but no classifier with the labels yes and no; convert it with a current llama.cpp");
+    }
+}

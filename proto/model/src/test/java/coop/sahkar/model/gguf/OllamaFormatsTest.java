@@ -1,0 +1,74 @@
+package coop.sahkar.model.gguf;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import coop.sahkar.model.gguf.synthetic.RandomModel;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Files that llama.cpp would not load are refused at publication, with the true reason. */
+class OllamaFormatsTest {
+    private static final String OLLAMA = "it is in Ollama's own format";
+
+    @TempDir private Path folder = Path.of("");
+
+    private EditedModel model(Architecture architecture) throws IOException {
+        Path plain = folder.resolve("plain.gguf");
+        RandomModel.small(architecture, TensorType.Q4_0, 1).write(plain, ProgressListener.NONE);
+        return new EditedModel(plain);
+    }
+
+    private void assertRefused(EditedModel model, String... reasons) throws IOException {
+        try (GgufFile file = GgufFile.open(model.write(folder.resolve("edited.gguf")))) {
+            assertThatThrownBy(() -> new ManifestBuilder(file.model(), "edited", "").check())
+                    .isInstanceOf(GgufException.class)
+                    .hasMessageContainingAll(reasons)
+                    .hasMessageNotContaining(GgufException.REMEDY);
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "gptoss, instead of gpt-oss, hf.co/ggml-org/gpt-oss-20b-GGUF",
+        "qwen25vl, instead of qwen2vl, hf.co/USER/REPO"
+    })
+    void anArchitectureOfOllamas(String id, String reason, String remedy) throws IOException {
+        assertRefused(
+                model(Architecture.LLAMA).text("general.architecture", id), OLLAMA, reason, remedy);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "QWEN35, v.blk.0.attn_q.weight",
+        "QWEN35, mtp.fc.weight",
+        "QWEN3NEXT, blk.0.ssm_dt",
+        "GEMMA4, a.conv1d.0.weight",
+        "WHOLE, mm.input_projection.weight",
+        "LFM2, output_norm.weight"
+    })
+    void aTensorOfOllamas(Architecture architecture, String tensor) throws IOException {
+        assertRefused(model(architecture).scalar(tensor, 1), OLLAMA, tensor, "hf.co/");
+    }
+
+    @Test
+    void threeRopeSections() throws IOException {
+        String key = "qwen35.rope.dimension_sections";
+        assertRefused(
+                model(Architecture.QWEN35).keys(keys -> keys.u32s(key, IntStream.of(11, 11, 10))),
+                OLLAMA,
+                "3 RoPE sections");
+    }
+
+    @Test
+    void anUnknownTensorInAModelThatRunsWhole() throws IOException {
+        assertRefused(
+                model(Architecture.WHOLE).scalar("extra.weight", 1),
+                "the tensor extra.weight does not belong",
+                "llama.cpp's own converter");
+    }
+}
