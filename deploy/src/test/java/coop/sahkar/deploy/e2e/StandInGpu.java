@@ -7,10 +7,13 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.SymbolLookup;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 
 /**
@@ -20,6 +23,8 @@ import java.util.stream.Stream;
  * @param release a folder for {@code --llama}
  */
 record StandInGpu(Path release, Backend backend) {
+    private static final Map<Path, MemorySegment> STRUCTS = new ConcurrentHashMap<>();
+
     /** The backend that it poses as. Only Metal has its own rule for attention's scratch memory. */
     enum Backend {
         CUDA("CUDA"),
@@ -68,7 +73,8 @@ record StandInGpu(Path release, Backend backend) {
             Files.createDirectories(release.resolve("cards"));
             try (Stream<Path> files = Files.list(libraries)) {
                 for (Path file : files.toList()) {
-                    Files.createSymbolicLink(release.resolve(file.getFileName()), file);
+                    Files.copy(
+                            file, release.resolve(file.getFileName()), LinkOption.NOFOLLOW_LINKS);
                 }
             }
         }
@@ -107,6 +113,8 @@ record StandInGpu(Path release, Backend backend) {
         ProcessBuilder process =
                 new ProcessBuilder(
                         program.toString(), plugin().toString(), model.toString(), "" + kvCells);
+        // A worker on Metal sets this.
+        process.environment().remove("LLAMA_KV_ROWS_DISABLE");
         // ggml looks for its CPU backend in the working directory.
         process.directory(release.toFile());
         return Long.parseLong(
@@ -129,8 +137,11 @@ record StandInGpu(Path release, Backend backend) {
 
     @SuppressWarnings("EnumOrdinal")
     private MemorySegment field(Field field) {
-        return SymbolLookup.libraryLookup(plugin(), Arena.global())
-                .findOrThrow("stand_in")
+        return STRUCTS.computeIfAbsent(
+                        plugin(),
+                        file ->
+                                SymbolLookup.libraryLookup(file, Arena.global())
+                                        .findOrThrow("stand_in"))
                 .reinterpret((long) Field.values().length * Long.BYTES)
                 .asSlice((long) field.ordinal() * Long.BYTES);
     }

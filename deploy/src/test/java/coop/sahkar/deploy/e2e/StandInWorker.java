@@ -50,6 +50,11 @@ final class StandInWorker implements WorkerListener {
         messages.add(message);
     }
 
+    /** The GPU memory of the last plan, as reported to the donor. */
+    long plannedBytes() {
+        return Long.parseLong(messages.getLast().replaceFirst(".* (\\d+) MiB planned", "$1")) << 20;
+    }
+
     Loaded load(Shard shard, int kvCells, KvType kvType) throws StageException {
         gpu.set(Field.PEAK, gpu.get(Field.ALLOCATED));
         StageOptions options =

@@ -45,7 +45,12 @@ enum WeightlessModel {
     private final int vocabulary;
 
     /** A shard's file, with the footprint of its model. */
-    record Shard(Path file, Span span, ModelFootprint footprint) {}
+    record Shard(Path file, Span span, ModelFootprint footprint) {
+        @Override
+        public String toString() {
+            return file.getFileName().toString();
+        }
+    }
 
     WeightlessModel(String architecture, int layers, int width, int vocabulary) {
         this.architecture = architecture;
@@ -179,6 +184,7 @@ enum WeightlessModel {
             heads(heads, 512).key("feed_forward_length", feedForward);
             key("attention.key_length_swa", 256).key("attention.value_length_swa", 256);
             key("attention.sliding_window", 1024).key("embedding_length_per_layer_input", 0);
+            key("rope.dimension_count", 512).key("rope.dimension_count_swa", 256);
             floats("rope_freqs.weight", 256);
             List<MetadataValue> pattern = new ArrayList<>();
             IntStream.Builder kvHeads = IntStream.builder();

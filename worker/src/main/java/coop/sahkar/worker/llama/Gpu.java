@@ -49,6 +49,11 @@ public record Gpu(
         return name.replaceFirst("\\d+$", "");
     }
 
+    /** True for a Mac's GPU, which shares its memory with the CPU. */
+    public boolean isMetal() {
+        return backend().equals("MTL");
+    }
+
     /** True if a donor's text is this card's device name, or a part of its product name. */
     public boolean isNamedBy(String text) {
         return name.equalsIgnoreCase(text)

@@ -126,12 +126,16 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
      *
      * @return the model, or NULL on failure; llama.cpp's log then has the reason
      */
-    final MemorySegment loadModel(String path, WeightPlacement placement, boolean mtp) {
+    final MemorySegment loadModel(
+            String path, WeightPlacement placement, boolean mtp, boolean noAlloc) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
             setModelParams(params, placement, arena);
             if (mtp) {
                 params.set("load_mtp", true);
+            }
+            if (noAlloc) {
+                params.set("no_alloc", true);
             }
             return (MemorySegment)
                     loadModel.invokeExact(Symbols.path(arena, path), params.memory());

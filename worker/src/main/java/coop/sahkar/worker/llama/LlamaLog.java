@@ -10,6 +10,9 @@ import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodType;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -33,6 +36,7 @@ final class LlamaLog {
 
     private final StringBuilder line = new StringBuilder();
     private final StringBuilder errors = new StringBuilder();
+    private final Map<Thread, Consumer<String>> diversions = new HashMap<>();
     private int lineLevel = INFO;
 
     /** Redirects a library's log for the rest of the process's life. */
@@ -112,7 +116,21 @@ final class LlamaLog {
         if (lineLevel == ERROR && errors.length() < MAX_ERROR_CHARS) {
             errors.append(errors.isEmpty() ? "" : "; ").append(complete);
         }
-        LOG.atLevel(slf4jLevel(lineLevel)).log("{}", complete);
+        Consumer<String> diversion = diversions.get(Thread.currentThread());
+        if (diversion == null) {
+            LOG.atLevel(slf4jLevel(lineLevel)).log("{}", complete);
+        } else {
+            diversion.accept(complete);
+        }
+    }
+
+    /** Passes this thread's lines to a consumer instead of SLF4J, until {@link #endDiversion}. */
+    synchronized void divert(Consumer<String> lines) {
+        diversions.put(Thread.currentThread(), lines);
+    }
+
+    synchronized void endDiversion() {
+        diversions.remove(Thread.currentThread());
     }
 
     private static Level slf4jLevel(int level) {

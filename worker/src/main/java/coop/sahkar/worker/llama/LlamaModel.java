@@ -83,13 +83,30 @@ public final class LlamaModel implements AutoCloseable {
     public static LlamaModel load(
             LlamaLibrary library, Path file, WeightPlacement placement, boolean mtp)
             throws StageException {
+        return load(library, file, placement, mtp, false);
+    }
+
+    /** With {@code noAlloc}, the model has no weights and serves only {@link ComputeBuffers}. */
+    static LlamaModel load(
+            LlamaLibrary library,
+            Path file,
+            WeightPlacement placement,
+            boolean mtp,
+            boolean noAlloc)
+            throws StageException {
         checkFile(file);
+        if (placement.shares().stream().anyMatch(share -> share.card().isMetal())) {
+            KvRowLists.disable();
+        }
         boolean loadMtp = mtp && library.hasMtp();
         MemorySegment raw;
         LOAD_LOCK.lock();
         try {
             library.log().clearErrors();
-            raw = library.abi().loadModel(file.toAbsolutePath().toString(), placement, loadMtp);
+            raw =
+                    library.abi()
+                            .loadModel(
+                                    file.toAbsolutePath().toString(), placement, loadMtp, noAlloc);
             if (raw.address() == 0) {
                 throw loadFailure(file, library.log().errors());
             }

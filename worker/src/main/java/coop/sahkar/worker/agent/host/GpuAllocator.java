@@ -48,6 +48,12 @@ public final class GpuAllocator {
      */
     private static final int TOLERANCE_DIVISOR = 50;
 
+    /**
+     * With unified memory, what a GPU needs beyond the CPU's footprint may exceed the lent memory
+     * by one part in this many, because the coordinator plans with that footprint.
+     */
+    private static final int UNIFIED_TOLERANCE_DIVISOR = 10;
+
     private final LlamaLibrary library;
     private final GpuOffload gpuUse;
     private final long hostBytes;
@@ -72,7 +78,9 @@ public final class GpuAllocator {
         this.notices = listener::onGpuStatus;
         detector = new GpuDetector(library, options, listener);
         lentBytes =
-                isUsable() && !gpuUse.explicit() && !hasUnifiedMemory() ? computeLentBytes() : 0;
+                isUsable() && !gpuUse.explicit() && !hasUnifiedMemory(detector.chosenCards())
+                        ? computeLentBytes()
+                        : 0;
     }
 
     /** Divides a limit among the cards in proportion to their free memory. */
@@ -96,10 +104,8 @@ public final class GpuAllocator {
         return bytes;
     }
 
-    /** True on Apple silicon, where the CPU and the GPU share one memory. */
-    private static boolean hasUnifiedMemory() {
-        return System.getProperty("os.name").startsWith("Mac")
-                && System.getProperty("os.arch").equals("aarch64");
+    private static boolean hasUnifiedMemory(List<Gpu> gpus) {
+        return gpus.stream().anyMatch(Gpu::isMetal);
     }
 
     private static long freeBytes(List<Gpu> gpus) {
@@ -116,21 +122,32 @@ public final class GpuAllocator {
         return isUsable() ? lentBytes : 0;
     }
 
+    /** A shard that is to be loaded, and the means to measure a plan for it. */
+    record Request(
+            Path file,
+            Span span,
+            ModelFootprint model,
+            StageOptions options,
+            GpuPlan.Meter meter) {}
+
     /**
      * Places a shard, and reserves its memory until {@link #release} is called.
      *
+     * @param maxBytes the most GPU memory to use for it; 0 for the CPU
      * @throws StageException if host memory is too small for the layers that do not fit on GPUs
      */
-    synchronized GpuPlan allocate(Path file, Span span, ModelFootprint model, StageOptions options)
-            throws StageException {
-        GpuPlan plan = plan(file, span, model, options);
+    synchronized GpuPlan allocate(Request request, long maxBytes) throws StageException {
+        List<Gpu> gpus = isUsable() && maxBytes > 0 ? detector.chosenCards() : List.of();
+        GpuPlan.Shard shard = describe(request, !gpus.isEmpty());
+        long allowed = Math.min(maxBytes, maxGpuBytes - reservedGpuBytes);
+        GpuPlan plan = gpus.isEmpty() ? shard.onCpu() : plan(shard, gpus, allowed, request.meter());
         long freeHostBytes = hostBytes - reservedHostBytes;
         // Otherwise all lent memory is one budget, which the shard host has checked.
         if (lentBytes > 0 && plan.hostBytes() > freeHostBytes + hostBytes / TOLERANCE_DIVISOR) {
             throw new StageException(
                     "layers %s do not fit on the GPU and need %s of host memory, but only %s of the lent host memory is free"
                             .formatted(
-                                    span,
+                                    request.span(),
                                     ByteSizes.formatRoundedUp(plan.hostBytes()),
                                     ByteSizes.format(freeHostBytes)));
         }
@@ -139,37 +156,36 @@ public final class GpuAllocator {
         return plan;
     }
 
-    private GpuPlan plan(Path file, Span span, ModelFootprint model, StageOptions options)
-            throws StageException {
-        List<Gpu> gpus = isUsable() ? detector.chosenCards() : List.of();
-        GpuPlan.Shard shard;
+    private GpuPlan.Shard describe(Request request, boolean forGpu) throws StageException {
+        Span span = request.span();
+        ModelFootprint model = request.model();
+        StageOptions options = request.options();
         try {
-            shard =
-                    new GpuPlan.Shard(
-                            model,
-                            span,
-                            options.kvCells(),
-                            options.kvType() == StageOptions.KvType.Q8_0 ? KvMode.Q8 : KvMode.F16,
-                            gpus.isEmpty()
-                                    ? LayerBytes.uniform(span.length(), 0)
-                                    : GpuPlan.expertBytes(file, span.length()),
-                            span.isTail(model.blockCount())
-                                    || model.profile().isHybrid()
-                                    || !library.omitsOutputHead());
+            return new GpuPlan.Shard(
+                    model,
+                    span,
+                    options.kvCells(),
+                    options.kvType() == StageOptions.KvType.Q8_0 ? KvMode.Q8 : KvMode.F16,
+                    forGpu
+                            ? GpuPlan.expertBytes(request.file(), span.length())
+                            : LayerBytes.uniform(span.length(), 0),
+                    span.isTail(model.blockCount())
+                            || model.profile().isHybrid()
+                            || !library.omitsOutputHead());
         } catch (IOException e) {
-            throw new StageException("the shard " + file + " cannot be read: " + e, e);
+            throw new StageException("the shard " + request.file() + " cannot be read: " + e, e);
         }
-        if (gpus.isEmpty()) {
-            return shard.onCpu();
-        }
-        long allowed = maxGpuBytes - reservedGpuBytes;
+    }
+
+    private GpuPlan plan(GpuPlan.Shard shard, List<Gpu> gpus, long allowed, GpuPlan.Meter meter) {
+        Span span = shard.span();
         List<Gpu> used =
                 gpuUse.explicit() && (!gpuUse.cards().isEmpty() || dedicated(gpus).isEmpty())
                         ? gpus
                         : dedicated(gpus);
         List<Budget> budgets = budgets(used, allowed);
         if (gpuUse.explicit()) {
-            GpuPlan requested = shard.withGpuLayers(gpuUse.maxLayers(), budgets);
+            GpuPlan requested = shard.withGpuLayers(gpuUse.maxLayers(), budgets).measuredBy(meter);
             if (requested.gpuBytes() <= allowed) {
                 notices.accept(
                         "%s: offloading %d layers of span %s, as requested"
@@ -177,15 +193,23 @@ public final class GpuAllocator {
                 return requested;
             }
         }
-        GpuPlan plan = shard.fit(budgets, hostBytes - reservedHostBytes);
-        if (hasUnifiedMemory()
-                && plan.gpuBytes() + plan.hostBytes()
-                        > hostBytes - reservedHostBytes - reservedGpuBytes) {
-            plan = shard.fit(budgets, 0); // no room for wide batches
+        GpuPlan plan = shard.fit(budgets, hostBytes - reservedHostBytes, meter);
+        if (hasUnifiedMemory(used) && unifiedExcessBytes(plan) > 0) {
+            plan = shard.fit(budgets, 0, meter); // no room for wide batches
+            if (plan.usesGpu()
+                    && unifiedExcessBytes(plan) > hostBytes / UNIFIED_TOLERANCE_DIVISOR) {
+                notices.accept(
+                        "%s: span %s runs on the CPU, because the GPU would need %s more than is lent; raise --memory"
+                                .formatted(
+                                        names(used),
+                                        span,
+                                        ByteSizes.formatRoundedUp(unifiedExcessBytes(plan))));
+                return shard.onCpu();
+            }
         }
         int expertLayers = plan.weights().hostExpertLayers();
         notices.accept(
-                "%s: %s available, offloading %d layers of span %s%s%s"
+                "%s: %s available, offloading %d layers of span %s%s%s; %d MiB planned"
                         .formatted(
                                 names(used),
                                 ByteSizes.format(budgets.stream().mapToLong(Budget::bytes).sum()),
@@ -194,9 +218,18 @@ public final class GpuAllocator {
                                 describeShares(plan.weights().shares()),
                                 expertLayers == 0
                                         ? ""
-                                        : "; the experts of %d stay in RAM"
-                                                .formatted(expertLayers)));
+                                        : "; the experts of %d stay in RAM".formatted(expertLayers),
+                                Math.ceilDiv(plan.gpuBytes(), 1 << 20)));
         return plan;
+    }
+
+    /** How far a plan exceeds the free lent memory, if the GPU's memory is the host's. */
+    private long unifiedExcessBytes(GpuPlan plan) {
+        return plan.gpuBytes()
+                + plan.hostBytes()
+                + reservedGpuBytes
+                + reservedHostBytes
+                - hostBytes;
     }
 
     /** Empty for a single card. The output layer is not counted. */

@@ -16,19 +16,75 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
 /**
- * How a shard is divided between GPU and host memory. All sizes come from {@link ModelFootprint}.
+ * How a shard is divided between GPU and host memory. Sizes come from {@link ModelFootprint},
+ * except for compute buffers that were measured to be larger.
  *
  * @param weights the weights that go to the GPU
  * @param rows the most rows per batch
+ * @param bufferBytes for each share of the weights, the part of its bytes that is compute buffers
  */
-record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes) {
+record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long hostBytes) {
+    private static final int MAX_MEASUREMENTS = 4;
+
+    /** Added to measured buffers, for alignment and for the weights outside the layers. */
+    private static final long MEASUREMENT_MARGIN_BYTES = 8L << 20;
+
     private static final double OVERFILL_STEP = 1.1;
     private static final Pattern EXPERTS = Pattern.compile("\\." + WeightPlacement.EXPERT_TENSOR);
+
+    /** Measures the compute buffers of a plan that is not loaded. */
+    @FunctionalInterface
+    interface Meter {
+        /** Returns their bytes by {@link Gpu#name}; a card without an entry keeps its estimate. */
+        Map<String, Long> measure(GpuPlan plan);
+    }
+
+    boolean usesGpu() {
+        return weights.gpuLayers() > 0;
+    }
+
+    long gpuBytes() {
+        return weights.shares().stream().mapToLong(Share::bytes).sum();
+    }
+
+    private long bytesOn(Gpu card) {
+        return weights.shares().stream()
+                .filter(share -> share.card().equals(card))
+                .mapToLong(Share::bytes)
+                .sum();
+    }
+
+    /** Returns this plan with each card's buffers raised to their measured size. */
+    GpuPlan measuredBy(Meter meter) {
+        Map<String, Long> measured = usesGpu() ? meter.measure(this) : Map.of();
+        List<Share> shares = new ArrayList<>();
+        List<Long> buffers = new ArrayList<>();
+        for (Share share : weights.shares()) {
+            long estimate = bufferBytes.get(shares.size());
+            long bytes =
+                    Math.max(
+                            estimate,
+                            measured.getOrDefault(share.card().name(), 0L)
+                                    + MEASUREMENT_MARGIN_BYTES);
+            shares.add(new Share(share.card(), share.layers(), share.bytes() - estimate + bytes));
+            buffers.add(bytes);
+        }
+        return new GpuPlan(
+                new WeightPlacement(
+                        weights.gpuLayers(),
+                        weights.hostExpertLayers(),
+                        weights.outputOnGpu(),
+                        shares),
+                rows,
+                buffers,
+                hostBytes);
+    }
 
     /**
      * Places a head's projector on one of the GPUs that this plan uses; empty if none has room.
@@ -70,7 +126,7 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
             return new GpuPlan(
                     WeightPlacement.CPU,
                     model.batchRows(),
-                    0,
+                    List.of(),
                     model.memoryBytes(span, kvCells, mode));
         }
 
@@ -86,6 +142,28 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
                             && wide.hostBytes <= hostBudget
                     ? wide
                     : narrow;
+        }
+
+        /**
+         * Like {@link #fit(List, long)}, with measured buffers. If they overfill a card, plans
+         * again and leaves room for the difference from their estimate.
+         */
+        GpuPlan fit(List<Budget> cards, long hostBudget, Meter meter) {
+            List<Budget> reduced = new ArrayList<>(cards);
+            for (int attempt = 0; attempt < MAX_MEASUREMENTS; attempt++) {
+                GpuPlan estimate = fit(reduced, hostBudget);
+                GpuPlan plan = estimate.measuredBy(meter);
+                if (cards.stream()
+                        .allMatch(each -> plan.bytesOn(each.card()) <= Math.max(0, each.bytes()))) {
+                    return plan;
+                }
+                for (int i = 0; i < cards.size(); i++) {
+                    Gpu card = cards.get(i).card();
+                    long room = cards.get(i).bytes() - plan.bytesOn(card) + estimate.bytesOn(card);
+                    reduced.set(i, new Budget(card, Math.min(room, reduced.get(i).bytes())));
+                }
+            }
+            return onCpu();
         }
 
         /**
@@ -208,21 +286,17 @@ record GpuPlan(WeightPlacement weights, int rows, long gpuBytes, long hostBytes)
                             - hostLogits
                             - (outputOnGpu && hasOwnOutput(tail) ? outputBytes : 0);
             Span withoutOutput = new Span(span.first(), Math.max(span.first() + 1, span.end() - 1));
-            List<Share> shares =
-                    divide(
-                            cards,
-                            sizes,
-                            model.computeBytes(withoutOutput, kvCells, rows),
-                            outputBytes + computeBytes);
-            return shares.isEmpty()
-                    ? Optional.empty()
-                    : Optional.of(
-                            new GpuPlan(
-                                    new WeightPlacement(
-                                            layers + 1, hostExpertLayers, outputOnGpu, shares),
-                                    rows,
-                                    shares.stream().mapToLong(Share::bytes).sum(),
-                                    hostBytes));
+            long innerBytes = model.computeBytes(withoutOutput, kvCells, rows);
+            List<Share> shares = divide(cards, sizes, innerBytes, outputBytes + computeBytes);
+            if (shares.isEmpty()) {
+                return Optional.empty();
+            }
+            List<Long> buffers =
+                    new ArrayList<>(Collections.nCopies(shares.size() - 1, innerBytes));
+            buffers.add(computeBytes);
+            WeightPlacement weights =
+                    new WeightPlacement(layers + 1, hostExpertLayers, outputOnGpu, shares);
+            return Optional.of(new GpuPlan(weights, rows, buffers, hostBytes));
         }
 
         /** The size of the matrix that llama.cpp takes for the output. */

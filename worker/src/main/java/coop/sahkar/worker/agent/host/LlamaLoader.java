@@ -4,8 +4,10 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.ProjectorProfile;
+import coop.sahkar.worker.agent.host.GpuAllocator.Request;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.engine.StageWarmup;
+import coop.sahkar.worker.llama.ComputeBuffers;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -21,11 +23,28 @@ import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** Loads shards with llama.cpp. */
+/**
+ * Loads shards with llama.cpp. If a GPU runs out of memory, the shard is planned again with less.
+ * After any other failure there, the CPU tries, and the GPU is disabled only if the CPU succeeds.
+ */
 public final class LlamaLoader implements StageLoader {
+    private static final Logger LOG = LoggerFactory.getLogger(LlamaLoader.class);
+    private static final int MAX_GPU_ATTEMPTS = 4;
+
+    /** The part of a plan's GPU memory that the next attempt may use. */
+    private static final double RETRY_FRACTION = 0.75;
+
+    /** llama.cpp reports the cause of a failed load only as text. */
+    private static final Pattern OUT_OF_MEMORY =
+            Pattern.compile("(failed|unable) to allocate|out of memory|OutOfDeviceMemory");
+
     private final LlamaLibrary library;
     private final GpuAllocator gpus;
 
@@ -89,22 +108,39 @@ public final class LlamaLoader implements StageLoader {
     @Override
     public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException {
+        Opener<LlamaStage> stage =
+                (model, plan) -> {
+                    // A draft model keeps its smaller batches.
+                    boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
+                    return model.openStage(
+                            span,
+                            footprint.blockCount(),
+                            widen ? options.withMaxRows(plan.rows()) : options);
+                };
+        GpuPlan.Meter meter =
+                plan ->
+                        measure(
+                                file,
+                                plan,
+                                footprint.hasMtp(span),
+                                model -> stage.open(model, plan).close());
         return load(
-                file,
-                span,
-                footprint,
-                options,
-                (model, allocation) -> openStage(model, span, footprint, options, allocation));
+                new Request(file, span, footprint, options, meter),
+                (model, plan) -> warmUp(model, stage.open(model, plan), footprint, plan));
     }
 
     @Override
     public Encoder loadEncoder(Path file, ModelFootprint footprint, StageOptions options)
             throws StageException {
+        GpuPlan.Meter meter =
+                plan ->
+                        measure(
+                                file,
+                                plan,
+                                false,
+                                model -> LlamaEncoder.open(model, options, () -> {}).close());
         return load(
-                file,
-                new Span(0, footprint.blockCount()),
-                footprint,
-                options,
+                new Request(file, new Span(0, footprint.blockCount()), footprint, options, meter),
                 (model, allocation) ->
                         LlamaEncoder.open(
                                 model,
@@ -115,30 +151,66 @@ public final class LlamaLoader implements StageLoader {
                                 }));
     }
 
-    private <T> T load(
-            Path file, Span span, ModelFootprint footprint, StageOptions options, Opener<T> opener)
-            throws StageException {
-        GpuPlan allocation = gpus.allocate(file, span, footprint, options);
-        boolean mtp = footprint.hasMtp(span);
-        if (allocation.weights().gpuLayers() > 0) {
+    /**
+     * Runs without the crash marker, so that a file at which llama.cpp aborts does not count
+     * against the GPU. A failure is left for the load to report.
+     */
+    private Map<String, Long> measure(
+            Path file, GpuPlan plan, boolean mtp, ComputeBuffers.Contexts contexts) {
+        try {
+            return ComputeBuffers.measure(library, file, plan.weights(), mtp, contexts);
+        } catch (StageException e) {
+            LOG.debug("cannot measure the GPU plan: {}", e.getMessage());
+            return Map.of();
+        }
+    }
+
+    private <T> T load(Request request, Opener<T> opener) throws StageException {
+        GpuPlan plan = gpus.allocate(request, Long.MAX_VALUE);
+        for (int attempt = 1; plan.usesGpu(); attempt++) {
+            String failure;
             gpus.detector().writeCrashMarker();
             try {
-                return load(file, allocation, mtp, opener);
+                return load(request, plan, opener);
             } catch (StageException | StageLostException e) {
-                gpus.detector().disable(String.valueOf(e.getMessage()));
+                failure = String.valueOf(e.getMessage());
             } finally {
                 gpus.detector().deleteCrashMarker();
             }
-            allocation = gpus.allocate(file, span, footprint, options);
+            if (!OUT_OF_MEMORY.matcher(failure).find()) {
+                return loadAfterGpuFailure(request, opener, failure);
+            }
+            LOG.warn("The GPU has less free memory than it reported; offloading less");
+            long maxBytes =
+                    attempt < MAX_GPU_ATTEMPTS ? (long) (RETRY_FRACTION * plan.gpuBytes()) : 0;
+            plan = gpus.allocate(request, maxBytes);
         }
-        return load(file, allocation, mtp, opener);
+        return load(request, plan, opener);
     }
 
-    private <T> T load(Path file, GpuPlan allocation, boolean mtp, Opener<T> opener)
+    private <T> T loadAfterGpuFailure(Request request, Opener<T> opener, String failure)
+            throws StageException {
+        GpuPlan onCpu;
+        try {
+            onCpu = gpus.allocate(request, 0);
+        } catch (StageException noRoom) {
+            // The CPU cannot try, so the fault may be the file's, unless a batch has failed.
+            if (library.hasGpuFailed()) {
+                gpus.detector().disable(failure);
+            }
+            throw new StageException(failure, noRoom);
+        }
+        T loaded = load(request, onCpu, opener);
+        gpus.detector().disable(failure);
+        return loaded;
+    }
+
+    private <T> T load(Request request, GpuPlan allocation, Opener<T> opener)
             throws StageException {
         Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> gpus.release(allocation)));
         try {
-            LlamaModel model = LlamaModel.load(library, file, allocation.weights(), mtp);
+            boolean mtp = request.model().hasMtp(request.span());
+            LlamaModel model = LlamaModel.load(library, request.file(), allocation.weights(), mtp);
             undo.push(model::close);
             T opened = opener.open(model, allocation);
             undo.clear();
@@ -148,21 +220,10 @@ public final class LlamaLoader implements StageLoader {
         }
     }
 
-    private Loaded openStage(
-            LlamaModel model,
-            Span span,
-            ModelFootprint footprint,
-            StageOptions options,
-            GpuPlan allocation)
-            throws StageException {
-        int blockCount = footprint.blockCount();
-        // A draft model keeps its smaller batches.
-        boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
-        LlamaStage opened =
-                model.openStage(
-                        span, blockCount, widen ? options.withMaxRows(allocation.rows()) : options);
+    private Loaded warmUp(
+            LlamaModel model, LlamaStage opened, ModelFootprint footprint, GpuPlan allocation) {
         try {
-            boolean needsVocabulary = span.isHead() || span.isTail(blockCount);
+            boolean needsVocabulary = opened.shape().isHead() || opened.shape().isTail();
             LoadedStage stage =
                     new LoadedStage(opened, needsVocabulary ? model.vocabulary() : null);
             StageWarmup.warmUp(stage);

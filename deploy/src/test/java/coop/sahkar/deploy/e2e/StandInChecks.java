@@ -1,0 +1,237 @@
+package coop.sahkar.deploy.e2e;
+
+import static coop.sahkar.deploy.e2e.WeightlessModel.GEMMA4_31B;
+import static coop.sahkar.deploy.e2e.WeightlessModel.GPT_OSS_120B;
+import static coop.sahkar.deploy.e2e.WeightlessModel.GPT_OSS_20B;
+import static coop.sahkar.deploy.e2e.WeightlessModel.QWEN35_27B;
+import static coop.sahkar.deploy.e2e.WeightlessModel.QWEN35_35B_A3B;
+import static coop.sahkar.deploy.e2e.WeightlessModel.QWEN3_8B;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import coop.sahkar.deploy.e2e.StandInGpu.Backend;
+import coop.sahkar.deploy.e2e.StandInGpu.Fault;
+import coop.sahkar.deploy.e2e.StandInGpu.Field;
+import coop.sahkar.deploy.e2e.StandInWorker.Loaded;
+import coop.sahkar.deploy.e2e.WeightlessModel.Shard;
+import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufLayout;
+import coop.sahkar.model.gguf.GgufLayout.TensorSpec;
+import coop.sahkar.model.gguf.ModelSizes;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.StageOptions.KvType;
+import coop.sahkar.worker.stage.StageException;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import org.assertj.core.api.SoftAssertions;
+
+/** The checks of {@link StandInGpuIT}, for a JVM of their own. They print their figures. */
+final class StandInChecks {
+    private static final long MIB = 1 << 20;
+    private static final long PLENTY = 1L << 40;
+    private static final int CELLS = 65_536;
+    private static final List<WeightlessModel> MODELS =
+            List.of(QWEN3_8B, QWEN35_27B, QWEN35_35B_A3B, GEMMA4_31B, GPT_OSS_20B);
+
+    /** A span at which every model can be split. A middle shard loads fast, having no tokenizer. */
+    private static final Span MIDDLE = new Span(12, 24);
+
+    private final StandInGpu gpu;
+    private final LlamaLibrary library;
+    private final SoftAssertions softly = new SoftAssertions();
+
+    private StandInChecks(StandInGpu gpu) throws StageException {
+        this.gpu = gpu;
+        library = LlamaLibrary.inDirectory(gpu.release());
+    }
+
+    /** Takes the release's folder, the backend, and the names of methods of this class. */
+    public static void main(String[] arguments) throws Exception {
+        StandInChecks checks =
+                new StandInChecks(
+                        new StandInGpu(Path.of(arguments[0]), Backend.valueOf(arguments[1])));
+        for (String name : List.of(arguments).subList(2, arguments.length)) {
+            StandInChecks.class.getDeclaredMethod(name).invoke(checks);
+            checks.softly.assertThat(checks.gpu.get(Field.ALLOCATED)).as(name).isZero();
+        }
+        checks.softly.assertAll();
+    }
+
+    void wholeModelsTakeAboutAsMuchAsInLlamaServer() throws Exception {
+        for (WeightlessModel model : MODELS) {
+            compareWithServer(
+                    shard(model, model.whole()), model.writeWithoutTokenizer(gpu.release()));
+        }
+    }
+
+    void shardsTakeAboutAsMuchAsInLlamaServer() throws Exception {
+        for (WeightlessModel model : MODELS) {
+            Shard shard = middle(model);
+            compareWithServer(shard, shard.file());
+        }
+    }
+
+    private void compareWithServer(Shard shard, Path serverModel) throws Exception {
+        long server = gpu.serverBytes(serverModel, CELLS);
+        StandInWorker worker = worker(PLENTY, PLENTY);
+        try (Loaded loaded = worker.load(shard, CELLS, KvType.F16)) {
+            assertWithinPlan(worker, shard, loaded);
+            System.out.printf("    llama-server takes %d MiB%n", server / MIB);
+        }
+    }
+
+    private void assertWithinPlan(StandInWorker worker, Shard shard, Loaded loaded)
+            throws StageException {
+        long graphs = gpu.get(Field.GRAPHS_COMPUTED);
+        loaded.prefill(loaded.stage.shape().maxRows());
+        loaded.decode();
+        long weights = gpu.get(Field.WEIGHTS);
+        System.out.printf(
+                "%s, %s: %d MiB of weights; cache and buffers take %d MiB, of %d planned%n",
+                gpu.backend(),
+                shard,
+                weights / MIB,
+                (gpu.get(Field.PEAK) - weights) / MIB,
+                (worker.plannedBytes() - weights) / MIB);
+        softly.assertThat(gpu.get(Field.GRAPHS_COMPUTED)).as("%s", shard).isGreaterThan(graphs);
+        softly.assertThat(gpu.get(Field.PEAK))
+                .as("%s", shard)
+                .isLessThanOrEqualTo(worker.plannedBytes());
+    }
+
+    /** A cache that is converted to F16, experts that are staged on the GPU, recurrent states. */
+    void buffersBeyondTheEstimateAreMeasured() throws Exception {
+        assertFitsInLess(shard(GEMMA4_31B, new Span(12, 18)), KvType.Q8_0);
+        assertFitsInLess(shard(GPT_OSS_120B, new Span(12, 16)), KvType.F16);
+        assertFitsInLess(shard(QWEN35_27B, new Span(12, 16)), KvType.F16);
+    }
+
+    /** Loads a shard with ample memory, and then with a little less than it took. */
+    private void assertFitsInLess(Shard shard, KvType type) throws Exception {
+        long vramBytes = PLENTY;
+        for (int i = 0; i < 2; i++) {
+            StandInWorker worker = worker(PLENTY, vramBytes);
+            try (Loaded _ = worker.load(shard, CELLS, type)) {
+                long taken = gpu.get(Field.PEAK);
+                System.out.printf(
+                        "%s, %s: takes %d MiB; %s%n",
+                        shard, type, taken / MIB, worker.messages.getLast());
+                softly.assertThat(worker.plannedBytes())
+                        .as("%s", shard)
+                        .isPositive()
+                        .isBetween(taken, vramBytes);
+                vramBytes = (taken / MIB - 1) * MIB;
+            }
+        }
+    }
+
+    void unifiedMemoryIsOneBudget() throws Exception {
+        Shard shard = shard(QWEN3_8B, new Span(12, 14));
+        long onCpu = shard.footprint().memoryBytes(shard.span(), CELLS, KvMode.F16);
+        StandInWorker ample = worker(3 * onCpu, PLENTY);
+        assertThat(ample.allocator.lentBytes()).isZero();
+        try (Loaded loaded = ample.load(shard, CELLS, KvType.F16)) {
+            assertThat(loaded.stage.shape().maxRows()).isEqualTo(512);
+        }
+        try (Loaded loaded = worker(onCpu + 400 * MIB, PLENTY).load(shard, CELLS, KvType.F16)) {
+            assertThat(loaded.stage.shape().maxRows()).isEqualTo(128);
+            assertThat(gpu.get(Field.PEAK)).isBetween(MIB, onCpu + 400 * MIB);
+        }
+        StandInWorker tight = worker(onCpu, PLENTY);
+        try (Loaded _ = tight.load(shard, CELLS, KvType.F16)) {
+            assertThat(gpu.get(Field.PEAK)).isZero();
+            assertThat(tight.messages.getLast()).contains("runs on the CPU", "raise --memory");
+        }
+    }
+
+    void aBadFileLeavesTheGpuInUse() throws Exception {
+        Shard good = small();
+        Shard bad = withExtraTensor(good);
+        // With little host memory, the CPU cannot try the file.
+        for (long hostBytes :
+                List.of(
+                        PLENTY,
+                        good.footprint().memoryBytes(good.span(), 512, KvMode.F16) * 9 / 10)) {
+            StandInWorker worker = worker(hostBytes, PLENTY);
+            assertThatThrownBy(() -> worker.load(bad, 512, KvType.F16))
+                    .hasMessageContaining("wrong number of tensors");
+            assertThat(worker.allocator.lentBytes()).isPositive();
+            assertThat(worker.messages).noneMatch(message -> message.contains("GPU disabled"));
+        }
+        try (Loaded _ = worker(PLENTY, PLENTY).load(good, 512, KvType.F16)) {
+            assertThat(gpu.get(Field.WEIGHTS)).isPositive();
+        }
+    }
+
+    void aFailedAllocationIsPlannedAgainWithLess() throws Exception {
+        Shard shard = shard(QWEN3_8B, new Span(12, 16));
+        StandInWorker worker = worker(PLENTY, PLENTY);
+        long limit = gpu.get(Field.LIMIT);
+        long weights;
+        try (Loaded _ = worker.load(shard, 4096, KvType.F16)) {
+            weights = gpu.get(Field.WEIGHTS);
+            gpu.set(Field.LIMIT, gpu.get(Field.PEAK) * 2 / 3);
+        }
+        try (Loaded _ = worker.load(shard, 4096, KvType.F16)) {
+            assertThat(gpu.get(Field.WEIGHTS)).as("%s", worker.messages).isBetween(1L, weights - 1);
+        }
+        gpu.set(Field.LIMIT, 0);
+        try (Loaded loaded = worker.load(small(), 512, KvType.F16)) {
+            loaded.decode();
+        }
+        assertThat(worker.allocator.isUsable()).isTrue();
+        gpu.set(Field.LIMIT, limit);
+    }
+
+    /** Leaves the GPU disabled in this process. */
+    void aGpuThatFailsWhereTheCpuSucceedsIsDisabled() throws Exception {
+        StandInWorker worker = worker(PLENTY, PLENTY);
+        gpu.set(Fault.FAIL_TO_START);
+        try (Loaded loaded = worker.load(small(), 512, KvType.F16)) {
+            loaded.decode();
+        }
+        assertThat(worker.messages.getLast()).startsWith("GPU disabled, falling back to the CPU");
+        assertThat(worker.allocator.lentBytes()).isZero();
+    }
+
+    private StandInWorker worker(long hostBytes, long vramBytes) throws StageException {
+        return new StandInWorker(gpu, library, hostBytes, vramBytes);
+    }
+
+    private Shard shard(WeightlessModel model, Span span) throws IOException {
+        return model.writeShard(gpu.release(), span);
+    }
+
+    private Shard middle(WeightlessModel model) throws IOException {
+        return shard(model, model.layers > MIDDLE.end() ? MIDDLE : new Span(6, 18));
+    }
+
+    /** A model with weights, which the CPU computes quickly. */
+    private Shard small() throws IOException {
+        RandomModel model = RandomModel.small(Architecture.LLAMA, TensorType.F16, 1);
+        Path path = gpu.release().resolve("small.gguf");
+        model.write(path, ProgressListener.NONE);
+        try (GgufFile file = GgufFile.open(path)) {
+            return new Shard(path, new Span(0, model.blocks()), ModelSizes.of(file).footprint());
+        }
+    }
+
+    private Shard withExtraTensor(Shard shard) throws IOException {
+        try (GgufFile file = GgufFile.open(shard.file())) {
+            List<TensorSpec> tensors = new ArrayList<>();
+            file.tensors().forEach(t -> tensors.add(new TensorSpec(t.name(), t.type(), t.shape())));
+            tensors.add(new TensorSpec("v.patch_embd.weight", TensorType.F32, List.of(32L)));
+            Path path = gpu.release().resolve("extra-tensor.gguf");
+            WeightlessModel.write(GgufLayout.of(file.metadata(), tensors), path);
+            return new Shard(path, shard.span(), shard.footprint());
+        }
+    }
+}
