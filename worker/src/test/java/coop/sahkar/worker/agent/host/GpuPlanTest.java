@@ -14,6 +14,7 @@ import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.WeightPlacement;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
@@ -152,6 +153,28 @@ class GpuPlanTest {
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("off, auto, or a number of layers");
         }
+    }
+
+    @Test
+    void measuredBuffersThatOverfillACardMoveLayersToTheNext() {
+        List<GpuPlan.Budget> cards = cards(7_000 * MB, AMPLE);
+        GpuPlan estimate = shard(WHOLE, 0).fit(cards, AMPLE);
+
+        GpuPlan plan = shard(WHOLE, 0).fit(cards, AMPLE, _ -> Map.of("CUDA0", 2_000 * MB));
+
+        WeightPlacement.Share first = plan.weights().shares().getFirst();
+        assertThat(first.layers()).isEqualTo(10);
+        assertThat(first.bytes()).isBetween((10 * 450 + 2_000) * MB, 7_000 * MB);
+        assertThat(plan.weights().gpuLayers()).isEqualTo(LAYERS + 1);
+        assertThat(shard(WHOLE, 0).fit(cards, AMPLE, _ -> Map.of())).isEqualTo(estimate);
+    }
+
+    @Test
+    void measuredBuffersLargerThanTheCardLeaveTheShardOnTheCpu() {
+        GpuPlan plan =
+                shard(WHOLE, 0).fit(cards(7_000 * MB), AMPLE, _ -> Map.of("CUDA0", 8_000 * MB));
+
+        assertThat(plan).isEqualTo(shard(WHOLE, 0).onCpu());
     }
 
     private static List<GpuPlan.Budget> cards(long... bytes) {
