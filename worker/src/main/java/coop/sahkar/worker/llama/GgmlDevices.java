@@ -21,7 +21,7 @@ final class GgmlDevices {
 
     private static final int BUS_ID_OFFSET = 40;
 
-    private final MethodHandle backends;
+    private final Symbols symbols;
     private final MethodHandle properties;
     private final MethodHandle count;
     private final MethodHandle get;
@@ -31,7 +31,7 @@ final class GgmlDevices {
     private final MethodHandle memory;
 
     GgmlDevices(Symbols symbols) {
-        backends = symbols.of("ggml_backend_reg_count", JAVA_LONG);
+        this.symbols = symbols;
         properties = symbols.ofVoid("ggml_backend_dev_get_props", ADDRESS, ADDRESS);
         count = symbols.of("ggml_backend_dev_count", JAVA_LONG);
         get = symbols.of("ggml_backend_dev_get", ADDRESS, JAVA_LONG);
@@ -41,10 +41,18 @@ final class GgmlDevices {
         memory = symbols.ofVoid("ggml_backend_dev_memory", ADDRESS, ADDRESS, ADDRESS);
     }
 
-    /** The number of backends that are loaded. */
-    long backendCount() {
+    /** Initializes a backend's plug-in, which ggml does not use until {@link #register}. */
+    MemorySegment initBackend(Symbols plugin) {
         try {
-            return (long) backends.invokeExact();
+            return (MemorySegment) plugin.of("ggml_backend_init", ADDRESS).invokeExact();
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    void register(MemorySegment backend) {
+        try {
+            symbols.ofVoid("ggml_backend_register", ADDRESS).invokeExact(backend);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }
@@ -59,39 +67,74 @@ final class GgmlDevices {
         }
     }
 
+    /** The GPUs of the registered backends, with their memory. */
     List<Gpu> listGpus() {
-        try (Arena arena = Arena.ofConfined()) {
-            MemorySegment free = arena.allocate(JAVA_LONG);
-            MemorySegment total = arena.allocate(JAVA_LONG);
+        return Gpu.distinct(identifyGpus().stream().map(this::withDetails).toList());
+    }
+
+    /**
+     * The GPUs of the registered backends, without memory and bus id. A query for those makes CUDA
+     * take GPU memory for the rest of the process.
+     */
+    List<Gpu> identifyGpus() {
+        return identify(count, get);
+    }
+
+    /** The same for a backend from {@link #initBackend}. */
+    List<Gpu> identifyGpus(MemorySegment backend) {
+        return identify(
+                symbols.of("ggml_backend_reg_dev_count", JAVA_LONG, ADDRESS).bindTo(backend),
+                symbols.of("ggml_backend_reg_dev_get", ADDRESS, ADDRESS, JAVA_LONG)
+                        .bindTo(backend));
+    }
+
+    private List<Gpu> identify(MethodHandle deviceCount, MethodHandle deviceAt) {
+        try {
             List<Gpu> gpus = new ArrayList<>();
-            long devices = (long) count.invokeExact();
+            long devices = (long) deviceCount.invokeExact();
             for (long i = 0; i < devices; i++) {
-                MemorySegment device = (MemorySegment) get.invokeExact(i);
+                MemorySegment device = (MemorySegment) deviceAt.invokeExact(i);
                 int deviceType = (int) type.invokeExact(device);
-                if (deviceType != DEVICE_TYPE_GPU && deviceType != DEVICE_TYPE_IGPU) {
-                    continue;
+                if (deviceType == DEVICE_TYPE_GPU || deviceType == DEVICE_TYPE_IGPU) {
+                    gpus.add(
+                            new Gpu(
+                                    string((MemorySegment) name.invokeExact(device)),
+                                    string((MemorySegment) description.invokeExact(device)),
+                                    0,
+                                    0,
+                                    deviceType == DEVICE_TYPE_IGPU,
+                                    "",
+                                    device.address()));
                 }
-                memory.invokeExact(device, free, total);
-                MemorySegment nameString = (MemorySegment) name.invokeExact(device);
-                MemorySegment descriptionString = (MemorySegment) description.invokeExact(device);
-                MemorySegment details = arena.allocate(PROPERTIES_BYTES, Long.BYTES);
-                properties.invokeExact(device, details);
-                MemorySegment busId = details.get(ADDRESS, BUS_ID_OFFSET);
-                gpus.add(
-                        new Gpu(
-                                nameString.reinterpret(Long.MAX_VALUE).getString(0),
-                                descriptionString.reinterpret(Long.MAX_VALUE).getString(0),
-                                free.get(JAVA_LONG, 0),
-                                total.get(JAVA_LONG, 0),
-                                deviceType == DEVICE_TYPE_IGPU,
-                                busId.address() == 0
-                                        ? ""
-                                        : busId.reinterpret(Long.MAX_VALUE).getString(0),
-                                device.address()));
             }
-            return Gpu.distinct(gpus);
+            return gpus;
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }
+    }
+
+    private Gpu withDetails(Gpu gpu) {
+        try (Arena arena = Arena.ofConfined()) {
+            MemorySegment device = MemorySegment.ofAddress(gpu.handle());
+            MemorySegment free = arena.allocate(JAVA_LONG);
+            MemorySegment total = arena.allocate(JAVA_LONG);
+            memory.invokeExact(device, free, total);
+            MemorySegment details = arena.allocate(PROPERTIES_BYTES, Long.BYTES);
+            properties.invokeExact(device, details);
+            return new Gpu(
+                    gpu.name(),
+                    gpu.description(),
+                    free.get(JAVA_LONG, 0),
+                    total.get(JAVA_LONG, 0),
+                    gpu.shared(),
+                    string(details.get(ADDRESS, BUS_ID_OFFSET)),
+                    gpu.handle());
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    private static String string(MemorySegment text) {
+        return text.address() == 0 ? "" : text.reinterpret(Long.MAX_VALUE).getString(0);
     }
 }

@@ -26,12 +26,12 @@ import org.slf4j.LoggerFactory;
  * <p>A GPU reset, or running out of GPU memory during a batch, surfaces as a C++ exception or an
  * abort. Java can catch neither, and the driver's locks and threads remain as they were. But the
  * dying process can still call {@code execv}. The new process keeps the PID, terminal and stdin, so
- * a supervisor notices nothing, and a system property tells it not to use GPUs. Linux only;
+ * a supervisor notices nothing, and a system property tells it not to use that backend. Linux only;
  * elsewhere the process exits.
  */
 public final class GpuCrashRestart {
     private static final Logger LOG = LoggerFactory.getLogger(GpuCrashRestart.class);
-    private static final String PROPERTY = "sahkar.cards";
+    private static final String PROPERTY_PREFIX = "sahkar.cards.";
     private static final String FAILED = "failed";
     private static final Path COMMAND_LINE = Path.of("/proc/self/cmdline");
 
@@ -58,9 +58,9 @@ public final class GpuCrashRestart {
         }
     }
 
-    /** True if this process was restarted after a GPU crash. */
-    public static boolean wasRestarted() {
-        return FAILED.equals(System.getProperty(PROPERTY));
+    /** True if this process was restarted after a crash of this backend. */
+    public static boolean hasCrashed(GpuBackend backend) {
+        return FAILED.equals(System.getProperty(PROPERTY_PREFIX + backend.name()));
     }
 
     /**
@@ -68,8 +68,9 @@ public final class GpuCrashRestart {
      *
      * @param symbols of the library that loads the GPU backends
      * @param arena must stay open until the process ends
+     * @param backend the one to blame, until the next call
      */
-    static void install(Symbols symbols, Arena arena) {
+    static void install(Symbols symbols, Arena arena, GpuBackend backend) {
         SymbolLookup system = Linker.nativeLinker().defaultLookup();
         String path = ProcessHandle.current().info().command().orElse("");
         if (path.isEmpty()
@@ -80,7 +81,8 @@ public final class GpuCrashRestart {
             return;
         }
         try {
-            List<String> command = restartCommand(Files.readString(COMMAND_LINE, ISO_8859_1));
+            List<String> command =
+                    restartCommand(Files.readString(COMMAND_LINE, ISO_8859_1), backend.name());
             GpuCrashRestart restart = new GpuCrashRestart(system, path, command, arena);
             restart.hook(symbols, "ggml_set_abort_callback", "onAbort", arena, MemorySegment.class);
             restart.hook(symbols, SET_TERMINATE, "onTerminate", arena);
@@ -94,10 +96,10 @@ public final class GpuCrashRestart {
     /**
      * Parses {@code /proc/self/cmdline} and inserts the restart property after the program name.
      */
-    static List<String> restartCommand(String commandLine) {
+    static List<String> restartCommand(String commandLine, String backend) {
         List<String> command = new ArrayList<>(List.of(commandLine.split("\0", -1)));
         command.removeLast(); // every argument is NUL-terminated
-        command.add(1, "-D" + PROPERTY + "=" + FAILED);
+        command.add(1, "-D" + PROPERTY_PREFIX + backend + "=" + FAILED);
         return command;
     }
 
@@ -138,7 +140,7 @@ public final class GpuCrashRestart {
     /** Returns only if the system call fails. */
     private void restart(String reason) {
         try {
-            LOG.error("llama.cpp crashed: {}; restarting without GPUs", reason);
+            LOG.error("llama.cpp crashed: {}; restarting without this GPU backend", reason);
             int closeResult =
                     (int) closeRange.invokeExact(FIRST_NON_STDIO_FD, LAST_FD, CLOSE_RANGE_CLOEXEC);
             int result =

@@ -51,9 +51,6 @@ public final class LlamaLibrary {
                     .map(name -> Pattern.compile(name + ".*\\.dll"))
                     .toList();
 
-    private static final Pattern GPU_BACKEND =
-            Pattern.compile("(?:lib)?ggml-([a-z]+)\\.(so|dylib|dll)");
-
     /** Where the libraries are in an unpacked release, a source build and an installation. */
     private static final List<String> LIBRARY_SUBDIRS =
             List.of("", "build/bin", "lib", "lib64", "bin");
@@ -74,16 +71,14 @@ public final class LlamaLibrary {
 
     private final @Nullable GgmlDevices devices;
     private final @Nullable MtpBindings mtp;
-    private final @Nullable Path gpuBackendDir;
-    private final List<String> backendFailures = new ArrayList<>();
-    private boolean gpuBackendsLoaded;
+    private final @Nullable GpuBackends gpuBackends;
     private volatile boolean gpuFailed;
 
-    private LlamaLibrary(Symbols symbols, LlamaAbi abi, @Nullable Path folder) {
+    private LlamaLibrary(Symbols symbols, LlamaAbi abi, Path file) {
         this.symbols = symbols;
         this.abi = abi;
         devices = abi instanceof AbiVersioned ? new GgmlDevices(symbols) : null;
-        gpuBackendDir = folder == null ? null : folder.resolve("cards");
+        gpuBackends = devices == null ? null : new GpuBackends(devices, file);
         models = new ModelBindings(symbols);
         contexts = new ContextBindings(symbols);
         mtp = isAtLeast(LlamaRelease.V0_9) ? MtpBindings.of(symbols) : null;
@@ -207,7 +202,7 @@ public final class LlamaLibrary {
                         + "; specify the folder of an unpacked llama.cpp release");
     }
 
-    private static List<Path> runtimesIn(Path folder) throws StageException {
+    static List<Path> runtimesIn(Path folder) throws StageException {
         List<Path> files = new ArrayList<>();
         for (Pattern runtime : WINDOWS_RUNTIMES) {
             find(folder, runtime).ifPresent(files::add);
@@ -241,7 +236,7 @@ public final class LlamaLibrary {
             Symbols symbols = new Symbols(lookup, origin.toString());
             LlamaAbi abi = LlamaAbi.of(symbols, origin.toString());
             @Nullable Path folder = backends ? origin.getParent() : null;
-            LlamaLibrary library = new LlamaLibrary(symbols, abi, folder);
+            LlamaLibrary library = new LlamaLibrary(symbols, abi, origin);
             initBackends(symbols, folder);
             if (folder != null && library.devices != null && !library.devices.hasAnyDevice()) {
                 // ggml skips a backend that does not load, without a message.
@@ -253,7 +248,7 @@ public final class LlamaLibrary {
         }
     }
 
-    private static SymbolLookup open(Path file) {
+    static SymbolLookup open(Path file) {
         try {
             return SymbolLookup.libraryLookup(file.toAbsolutePath(), PROCESS_ARENA);
         } catch (IllegalArgumentException e) {
@@ -281,10 +276,7 @@ public final class LlamaLibrary {
         }
     }
 
-    /**
-     * Unlike {@code ggml_backend_load}, this takes any path on Windows. It loads CUDA before
-     * Vulkan.
-     */
+    /** Unlike {@code ggml_backend_load}, this takes any path on Windows. */
     private static void loadBackends(Symbols symbols, Path folder) {
         try (Arena arena = Arena.ofConfined()) {
             symbols.ofVoid("ggml_backend_load_all_from_path", ADDRESS)
@@ -337,64 +329,35 @@ public final class LlamaLibrary {
     }
 
     /**
-     * The GPUs that are currently usable; empty once any GPU has failed. The first call loads the
-     * distribution's GPU backends, which takes some time and memory.
+     * Loads the GPU backends that a filter accepts, which takes some time and memory. Only the
+     * first call, or the first call of {@link #gpus}, has an effect.
+     */
+    public synchronized void loadGpuBackends(GpuBackend.Filter filter) throws StageException {
+        if (gpuBackends != null) {
+            gpuBackends.load(filter);
+        }
+    }
+
+    /**
+     * The GPUs that are currently usable; empty once any GPU has failed. Loads all GPU backends,
+     * unless {@link #loadGpuBackends} has chosen them.
      */
     public synchronized List<Gpu> gpus() throws StageException {
-        if (devices == null || gpuFailed) {
+        if (gpuBackends == null || gpuFailed) {
             return List.of();
         }
-        if (!gpuBackendsLoaded && gpuBackendDir != null && Files.isDirectory(gpuBackendDir)) {
-            loadGpuBackends(devices, gpuBackendDir);
-        }
-        gpuBackendsLoaded = true;
-        return devices.listGpus();
+        gpuBackends.load(new GpuBackend.Filter() {});
+        return gpuBackends.gpus();
     }
 
-    private void loadGpuBackends(GgmlDevices ggml, Path folder) throws StageException {
-        List<Path> backends;
-        try (Stream<Path> files = Files.list(folder)) {
-            backends =
-                    files.filter(file ->
-                                    GPU_BACKEND.matcher(file.getFileName().toString()).matches())
-                            .sorted()
-                            .toList();
-        } catch (IOException e) {
-            throw new StageException("the folder " + folder + " cannot be read: " + e, e);
-        }
-        for (Path runtime : runtimesIn(folder)) {
-            var _ = LoadFailure.of(runtime); // This loads it; a failure shows in its backend.
-        }
-        long before = ggml.backendCount();
-        loadBackends(symbols, folder);
-        boolean allLoaded = ggml.backendCount() - before >= backends.size();
-        List<String> used = ggml.listGpus().stream().map(Gpu::backend).distinct().toList();
-        for (Path backend : backends) {
-            Optional<String> cause = allLoaded ? Optional.empty() : LoadFailure.of(backend);
-            if (cause.isEmpty()
-                    && backend.getFileName().toString().contains("cuda")
-                    && !used.contains("CUDA")) {
-                cause =
-                        Optional.of(
-                                "it finds no card that it supports; update NVIDIA's driver, and run 'sahkar llama'");
-            }
-            cause.ifPresent(reason ->
-                    backendFailures.add(
-                            "%s cannot be loaded: %s%s"
-                                    .formatted(
-                                            backend.getFileName(),
-                                            reason,
-                                            used.isEmpty()
-                                                    ? ""
-                                                    : ". "
-                                                            + used.getFirst()
-                                                            + " is used instead")));
-        }
+    /** The backend of one of {@link #gpus}. */
+    public synchronized Optional<GpuBackend> backendOf(Gpu gpu) {
+        return gpuBackends == null ? Optional.empty() : gpuBackends.backendOf(gpu);
     }
 
-    /** Why GPU backends did not load in {@link #devices}, with what to install. */
+    /** Why GPU backends are not used, with what to do about it. */
     public synchronized List<String> backendFailures() {
-        return List.copyOf(backendFailures);
+        return gpuBackends == null ? List.of() : gpuBackends.failures();
     }
 
     /** Records a GPU failure; this process uses no GPU afterwards. */
@@ -402,9 +365,9 @@ public final class LlamaLibrary {
         gpuFailed = true;
     }
 
-    /** Makes this process restart without GPUs if a GPU driver crashes it. */
-    public void restartOnGpuCrash() {
-        GpuCrashRestart.install(symbols, PROCESS_ARENA);
+    /** Makes this process restart without this backend if a GPU driver crashes it. */
+    public void restartOnGpuCrash(GpuBackend backend) {
+        GpuCrashRestart.install(symbols, PROCESS_ARENA, backend);
     }
 
     /** True after {@link #markGpuFailed} was called. */

@@ -64,7 +64,7 @@ final class LoadFailure {
     static String explain(String linkerMessage) {
         Matcher version = MISSING_VERSION.matcher(linkerMessage);
         if (version.find()) {
-            return "this system's %s is too old, it lacks %s; upgrade to Debian 12, Ubuntu 22.04 or a newer system, or build llama.cpp here and name its folder with --llama"
+            return "this system's %s is too old, it lacks %s; upgrade to Debian 13, Ubuntu 24.04 or a newer system, or build llama.cpp here and name its folder with --llama"
                     .formatted(version.group(1), version.group(2));
         }
         Matcher missing = MISSING_LIBRARY.matcher(linkerMessage);

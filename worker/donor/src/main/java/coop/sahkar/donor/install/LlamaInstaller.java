@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -72,27 +73,25 @@ public final class LlamaInstaller {
 
     /**
      * Tries the backends in order. A failed download never replaces that backend with a worse one.
+     *
+     * @param obstacle why a backend cannot load here, which saves its download
      */
-    public Result install(List<String> backends) throws IOException, InterruptedException {
+    public Result install(List<String> backends, Function<String, Optional<String>> obstacle)
+            throws IOException, InterruptedException {
         boolean downloadFailed = false;
         for (String backend : backends) {
             List<LlamaArchive> needed = archivesOf(backend);
             if (needed.isEmpty()) {
                 continue;
             }
-            String digests =
-                    needed.stream().map(LlamaArchive::sha256).collect(Collectors.joining());
-            Path folder =
-                    release.root()
-                            .resolve(
-                                    backend
-                                            + "-"
-                                            + Sha256.hexOf(
-                                                            digests.getBytes(
-                                                                    StandardCharsets.US_ASCII))
-                                                    .substring(0, 8));
+            Path folder = folderOf(backend, needed);
+            boolean present = release.current().equals(Optional.of(folder));
+            Optional<String> reason = present ? Optional.empty() : obstacle.apply(backend);
+            if (reason.isPresent()) {
+                note.accept("No llama.cpp for %s: %s.".formatted(title(backend), reason.get()));
+                continue;
+            }
             try {
-                boolean present = release.current().equals(Optional.of(folder));
                 if (!present) {
                     unpack(backend, needed, folder);
                 }
@@ -115,6 +114,12 @@ public final class LlamaInstaller {
         return new Result(Optional.empty(), downloadFailed);
     }
 
+    private Path folderOf(String backend, List<LlamaArchive> needed) {
+        String digests = needed.stream().map(LlamaArchive::sha256).collect(Collectors.joining());
+        String hash = Sha256.hexOf(digests.getBytes(StandardCharsets.US_ASCII));
+        return release.root().resolve(backend + "-" + hash.substring(0, 8));
+    }
+
     /** True if any release for this backend is in use. */
     private boolean isCurrent(String backend) {
         return release.current()
@@ -122,7 +127,7 @@ public final class LlamaInstaller {
                 .isPresent();
     }
 
-    /** CUDA comes on top of Vulkan, to which a worker falls back whenever CUDA does not load. */
+    /** CUDA comes on top of Vulkan, to which a worker falls back whenever CUDA fails. */
     private List<LlamaArchive> archivesOf(String backend) {
         List<LlamaArchive> own =
                 archives.stream().filter(archive -> archive.backend().equals(backend)).toList();

@@ -68,6 +68,7 @@ class LlamaInstallerTest {
     private final Map<String, Fault> faults = new ConcurrentHashMap<>();
     private final List<String> requests = new CopyOnWriteArrayList<>();
     private final List<String> notes = new ArrayList<>();
+    private GpuDrivers drivers = new GpuDrivers("linux-x64", "", true, "glibc 2.39\n");
     private LlamaInstaller.Check check = _ -> "v1.0.0";
 
     LlamaInstallerTest() throws IOException {}
@@ -170,7 +171,7 @@ class LlamaInstallerTest {
                             (archive, into, _) -> downloader.fetch(archive, into, _ -> {}),
                             check,
                             notes::add)
-                    .install(backends);
+                    .install(backends, drivers::obstacle);
         }
     }
 
@@ -192,9 +193,17 @@ class LlamaInstallerTest {
             textBlock =
                     """
                     windows-x64 | 591.44, 12.0               | true  | cuda13 vulkan cpu
-                    linux-x64   | 580.65.06, 7.5             | false | cuda13 vulkan cpu
+                    linux-x64   | 580.65.06, 8.9             | false | cuda13 vulkan cpu
+                    linux-x64   | 580.65.06, 7.5             | false | cuda12 vulkan cpu
+                    linux-x64   | 590.48.01, 9.0             | false | cuda12 vulkan cpu
                     linux-x64   | 580.65.06, 8.6;580.65, 6.1 | true  | cuda12 vulkan cpu
-                    linux-x64   | 535.183.01, 8.6            | true  | cuda12 vulkan cpu
+                    linux-x64   | 550.54.14, 8.6             | true  | cuda12 vulkan cpu
+                    linux-x64   | 535.183.01, 8.6            | true  | vulkan cpu
+                    linux-x64   | 550.54.14, 6.1             | true  | vulkan cpu
+                    linux-x64   | 570.86.10, 6.1             | true  | cuda12 vulkan cpu
+                    windows-x64 | 537.13, 8.6                | true  | cuda12 vulkan cpu
+                    windows-x64 | 537.13, 6.1                | true  | vulkan cpu
+                    windows-x64 | 551.61, 6.1                | true  | cuda12 vulkan cpu
                     windows-x64 | 475.14, 3.5                | true  | vulkan cpu
                     linux-x64   | Field is not valid         | true  | vulkan cpu
                     windows-x64 | ''                         | true  | vulkan cpu
@@ -206,7 +215,7 @@ class LlamaInstallerTest {
     void theDriversChooseTheArchivesAndAllOfThemArePinned(
             String platform, String nvidia, boolean vulkan, String expected) throws IOException {
         List<String> backends =
-                new GpuDrivers(platform, nvidia.replace(";", "\r\n"), vulkan).backends();
+                new GpuDrivers(platform, nvidia.replace(";", "\r\n"), vulkan, "").backends();
         Files.copy(
                 Path.of("../../deploy/src/main/llama-archives.txt"),
                 Files.createDirectory(folder.resolve("lib")).resolve("llama-archives.txt"));
@@ -216,6 +225,28 @@ class LlamaInstallerTest {
                 .filteredOn(archive -> archive.platform().equals(platform))
                 .extracting(LlamaArchive::backend)
                 .containsAll(backends);
+    }
+
+    @Test
+    void theDonorLearnsWhichDriverCudaNeeds() {
+        assertThat(new GpuDrivers("linux-x64", "550.54, 6.1", true, "").driverAdvice())
+                .contains(
+                        "CUDA needs NVIDIA's driver 570 or newer on this machine, which has 550.");
+        for (String report : List.of("", "570.86, 6.1", "470.25, 3.5")) {
+            assertThat(new GpuDrivers("linux-x64", report, true, "").driverAdvice()).isEmpty();
+        }
+    }
+
+    @Test
+    void archivesThatNeedANewerGlibcAreNotDownloaded() throws Exception {
+        drivers = new GpuDrivers("linux-arm64", "", true, "glibc 2.36\n");
+        assertThat(install(List.of("vulkan", "cpu"))).isEmpty();
+        assertThat(requests).isEmpty();
+        assertThat(notes.getLast()).endsWith("it needs glibc 2.38, and this system has 2.36.");
+
+        drivers = new GpuDrivers("linux-x64", "", true, "glibc 2.36\n");
+        assertThat(install(NVIDIA)).contains("vulkan");
+        assertThat(requests).containsExactly("vulkan");
     }
 
     @Test

@@ -5,6 +5,7 @@ import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.llama.Gpu;
+import coop.sahkar.worker.llama.GpuBackend;
 import coop.sahkar.worker.llama.GpuCrashRestart;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.stage.StageException;
@@ -13,17 +14,20 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Finds the GPUs that a worker may use, and tells the donor why others are not used.
  *
- * <p>A GPU driver can crash the whole process. {@link GpuCrashRestart} handles the crashes that can
- * be intercepted. For the rest, a marker file exists in the data directory while a GPU is first
- * used; if it is still there at the next start, GPUs are not used.
+ * <p>A GPU driver can crash the whole process, so each backend first passes a {@link BackendProbe}.
+ * {@link GpuCrashRestart} handles the later crashes that can be intercepted. For the rest, a marker
+ * file names the backend while it loads or is first used; if the file is still there at the next
+ * start, that counts against the backend. The next backend takes the place of one that has failed.
  */
 public final class GpuDetector {
     private static final Logger LOG = LoggerFactory.getLogger(GpuDetector.class);
@@ -33,7 +37,11 @@ public final class GpuDetector {
     private final Path crashMarker;
     private final Consumer<String> notices;
     private final Consumer<String> problems;
+    private final Path data;
     private final boolean usable;
+
+    /** The backend that a crash is blamed on. */
+    private volatile @Nullable GpuBackend active;
 
     GpuDetector(LlamaLibrary library, WorkerOptions options, WorkerListener listener)
             throws StageException {
@@ -41,21 +49,14 @@ public final class GpuDetector {
         this.gpuUse = options.gpu();
         this.notices = listener::onGpuStatus;
         this.problems = listener::onGpuProblem;
-        crashMarker = options.data().resolve("card-on-trial");
+        data = options.data();
+        crashMarker = data.resolve("card-on-trial");
         usable = gpuUse.maxLayers() > 0 && detect(options.dedicatedProcess());
     }
 
     private boolean detect(boolean ownProcess) throws StageException {
-        if (GpuCrashRestart.wasRestarted() || library.hasGpuFailed()) {
-            problems.accept(
-                    "GPU disabled: its driver just crashed. Restart the worker to" + " try again");
-            return false;
-        }
-        if (!gpuUse.explicit() && Files.exists(crashMarker)) {
-            problems.accept(
-                    "GPU disabled: this worker crashed the last time it used one. Remove "
-                            + crashMarker
-                            + " to try again");
+        if (library.hasGpuFailed()) {
+            problems.accept("GPU disabled: it has failed. Restart the worker to try again");
             return false;
         }
         if (Machine.isGpuAccessDenied()) {
@@ -68,12 +69,20 @@ public final class GpuDetector {
             return false;
         }
         if (ownProcess) {
-            library.restartOnGpuCrash();
+            library.loadGpuBackends(new ProbingFilter());
         }
-        writeCrashMarker();
         List<Gpu> all = library.gpus();
         deleteCrashMarker();
         List<Gpu> gpus = chosenCards();
+        active =
+                gpus.stream()
+                        .filter(this::wouldUse)
+                        .findFirst()
+                        .flatMap(library::backendOf)
+                        .orElse(null);
+        if (ownProcess) {
+            Optional.ofNullable(active).ifPresent(library::restartOnGpuCrash);
+        }
         for (String name : all.isEmpty() ? List.<String>of() : gpuUse.cards()) {
             if (all.stream().noneMatch(gpu -> gpu.isNamedBy(name))) {
                 problems.accept(
@@ -102,6 +111,86 @@ public final class GpuDetector {
         return !gpus.isEmpty();
     }
 
+    /** Accepts the backends that work, and probes only those with a GPU that would be used. */
+    private final class ProbingFilter implements GpuBackend.Filter {
+        private final String crashed = readCrashMarker();
+        private final BackendVerdicts verdicts =
+                new BackendVerdicts(
+                        data.resolve("gpu-backends"),
+                        BackendVerdicts.installedDrivers(),
+                        this::probe);
+
+        @Override
+        public Optional<String> beforeLoad(GpuBackend backend) {
+            if (backend.name().equals(crashed)) {
+                verdicts.onCrash(backend);
+            }
+            if (GpuCrashRestart.hasCrashed(backend)) {
+                return Optional.of("its driver just crashed. Restart the worker to try again");
+            }
+            Optional<String> rejection =
+                    verdicts.isSuspect(backend) ? check(backend) : Optional.empty();
+            if (rejection.isEmpty()) {
+                active = backend;
+                library.restartOnGpuCrash(backend);
+                writeCrashMarker();
+            }
+            return rejection;
+        }
+
+        @Override
+        public Optional<String> beforeUse(GpuBackend backend, List<Gpu> added) {
+            return added.stream().anyMatch(GpuDetector.this::wouldUse)
+                    ? check(backend)
+                    : Optional.empty();
+        }
+
+        private Optional<String> check(GpuBackend backend) {
+            deleteCrashMarker(); // the donor may stop the worker during a long probe
+            return verdicts.check(backend, gpuUse.explicit())
+                    .map(reason ->
+                            reason
+                                    + (verdicts.isSuspect(backend)
+                                            ? ". Update the GPU's driver, or remove %s, and restart the worker"
+                                                    .formatted(verdicts.file(backend))
+                                            : ". Restart the worker to try again"));
+        }
+
+        private BackendProbe.Result probe(GpuBackend backend) {
+            notices.accept(
+                    "Testing the %s GPU backend; this can take minutes".formatted(backend.name()));
+            return BackendProbe.run(backend, data.resolve("gpu-probe"));
+        }
+    }
+
+    /**
+     * Loads the GPU backends that pass a new probe, for a command other than the worker. {@link
+     * LlamaLibrary#backendFailures} then explains the others.
+     *
+     * @param scratch a folder for temporary files
+     */
+    public static List<Gpu> probeGpus(LlamaLibrary library, Path scratch) throws StageException {
+        if (!Machine.mayHaveGpus()) {
+            return List.of();
+        }
+        library.loadGpuBackends(
+                new GpuBackend.Filter() {
+                    @Override
+                    public Optional<String> beforeLoad(GpuBackend backend) {
+                        return BackendProbe.run(backend, scratch.resolve("gpu-probe")).failure();
+                    }
+                });
+        return library.gpus();
+    }
+
+    private boolean wouldUse(Gpu gpu) {
+        return isAllowed(gpu) && (gpuUse.explicit() || !gpu.shared());
+    }
+
+    private boolean isAllowed(Gpu gpu) {
+        return gpuUse.cards().isEmpty() || gpuUse.cards().stream().anyMatch(gpu::isNamedBy);
+    }
+
     static String gpuAdvice(String system) {
         if (system.startsWith("Mac")) {
             return "Only Macs with Apple silicon lend their GPU, after 'sahkar llama'";
@@ -116,9 +205,7 @@ public final class GpuDetector {
     /** The cards that the donor allows, the one with the most free memory first. */
     List<Gpu> chosenCards() throws StageException {
         return library.gpus().stream()
-                .filter(gpu ->
-                        gpuUse.cards().isEmpty()
-                                || gpuUse.cards().stream().anyMatch(gpu::isNamedBy))
+                .filter(this::isAllowed)
                 .sorted(Comparator.comparingLong(Gpu::freeBytes).reversed())
                 .toList();
     }
@@ -137,10 +224,21 @@ public final class GpuDetector {
         return usable && !library.hasGpuFailed();
     }
 
+    private String readCrashMarker() {
+        try {
+            return Files.readString(crashMarker).strip();
+        } catch (IOException _) {
+            return "";
+        }
+    }
+
     /** Call before a GPU operation that may crash the process. */
     public void writeCrashMarker() {
+        GpuBackend backend = active;
         try {
-            Files.writeString(crashMarker, "A graphics card is tried for the first time.\n");
+            if (backend != null) {
+                Files.writeString(crashMarker, backend.name() + "\n");
+            }
         } catch (IOException e) {
             LOG.debug("cannot write the GPU crash marker: {}", e.toString());
         }
@@ -152,7 +250,7 @@ public final class GpuDetector {
             Files.deleteIfExists(crashMarker);
         } catch (IOException e) {
             LOG.warn(
-                    "cannot remove {}, so the GPU will be disabled at the next start: {}",
+                    "cannot remove {}, so the next start will count a GPU crash: {}",
                     crashMarker,
                     e);
         }

@@ -6,6 +6,7 @@ import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
@@ -23,7 +24,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Measures single-token decode speed in weight bytes per second; together with a span's size, this
- * predicts a stage's latency. The result is cached on disk per llama.cpp release and thread count.
+ * predicts a stage's latency. The result is cached on disk per llama.cpp release, thread count and
+ * set of GPUs.
  */
 public final class SpeedProbe {
     private static final Logger LOG = LoggerFactory.getLogger(SpeedProbe.class);
@@ -76,6 +78,9 @@ public final class SpeedProbe {
     public long bytesPerSecond() throws StageException, IOException {
         Path cacheFile = dataDir.resolve(gpuLayers == 0 ? "speed" : "card-speed");
         String cacheKey = library.release() + " " + threads + " ";
+        if (gpuLayers > 0) {
+            cacheKey += library.gpus().stream().map(Gpu::name).toList() + " ";
+        }
         if (Files.exists(cacheFile)) {
             String text = Files.readString(cacheFile).strip();
             if (text.startsWith(cacheKey)

@@ -5,6 +5,7 @@ import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.worker.agent.config.Machine;
+import coop.sahkar.worker.agent.host.GpuDetector;
 import coop.sahkar.worker.agent.host.SpeedProbe;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -49,7 +50,7 @@ final class SpeedReport {
                 output.accept(
                         "  CPU, %d threads: %s"
                                 .formatted(machine.cores(), measure(library, machine, scratch, 0)));
-                List<Gpu> gpus = Machine.mayHaveGpus() ? library.gpus() : List.of();
+                List<Gpu> gpus = GpuDetector.probeGpus(library, scratch);
                 if (gpus.isEmpty()) {
                     output.accept(
                             "  GPU: "

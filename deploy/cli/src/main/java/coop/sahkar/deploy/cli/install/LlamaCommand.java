@@ -12,9 +12,12 @@ import coop.sahkar.donor.install.GpuDrivers;
 import coop.sahkar.donor.install.LlamaInstaller;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
+import coop.sahkar.worker.agent.host.GpuDetector;
 import coop.sahkar.worker.llama.BundledRelease;
 import coop.sahkar.worker.llama.DownloadedRelease;
+import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
@@ -76,6 +79,9 @@ public final class LlamaCommand extends Subcommand {
                 backend == Backend.AUTO
                         ? drivers.backends()
                         : List.of(backend.name().toLowerCase(Locale.ROOT));
+        if (backend == Backend.AUTO) {
+            drivers.driverAdvice().ifPresent(this::note);
+        }
         String url =
                 LlamaArchive.mirror(mirror)
                         .orElseThrow(
@@ -105,9 +111,12 @@ public final class LlamaCommand extends Subcommand {
                                     release,
                                     (archive, folder, label) ->
                                             download(downloader, archive, folder, label),
-                                    folder -> LlamaLibrary.inDirectory(folder).release(),
+                                    folder -> load(folder).release(),
                                     this::note)
-                            .install(backends);
+                            .install(backends, drivers::obstacle);
+            if (result.backend().filter(name -> !name.equals("cpu")).isPresent()) {
+                testGpus(release).forEach(this::note);
+            }
             report(result, home);
         } catch (AccessDeniedException e) {
             throw new CommandFailure(
@@ -122,6 +131,36 @@ public final class LlamaCommand extends Subcommand {
                     e);
         }
         return ExitCode.OK;
+    }
+
+    private static LlamaLibrary load(Path folder) throws StageException {
+        return LlamaLibrary.select(folder, null, folder);
+    }
+
+    /**
+     * Computes a batch with each GPU backend, and returns lines for the donor. A release whose CUDA
+     * fails stays installed: it has Vulkan and the CPU too, and a newer driver may run its CUDA.
+     */
+    private List<String> testGpus(DownloadedRelease release) {
+        try {
+            note("Testing the GPU; this can take minutes.");
+            LlamaLibrary library = load(release.current().orElseThrow());
+            List<Gpu> gpus = GpuDetector.probeGpus(library, release.root());
+            return Stream.concat(
+                            library.backendFailures().stream()
+                                    .map("The GPU backend %s."::formatted),
+                            gpus.isEmpty()
+                                    ? Stream.of(
+                                            "No GPU can be used, so workers compute on the CPU.")
+                                    : gpus.stream()
+                                            .map(gpu ->
+                                                    "Workers can use %s (%s)."
+                                                            .formatted(
+                                                                    gpu.description(), gpu.name())))
+                    .toList();
+        } catch (StageException e) {
+            return List.of("The GPU cannot be tested: %s.".formatted(e.getMessage()));
+        }
     }
 
     /** A fallback succeeds if the mirror lacks an archive, and fails if a download was cut off. */
