@@ -44,6 +44,28 @@ jobs:
             [ "$(wc -c <archive)" = "$bytes" ]
           done
 
+  cuda:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        backend: [cuda12, cuda13]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/setup-java@v5
+        with: { distribution: temurin, java-version: "25" }
+      - uses: actions/download-artifact@v5
+        with: { name: release }
+      - name: Install CUDA, and check that it lacks only NVIDIA's driver
+        run: |
+          mkdir pool && tar -xzf sahkar-*.tar.gz --strip-components=1 -C pool
+          pool/bin/sahkar llama --backend ${{ matrix.backend }}
+          release=$PWD/pool/llama/$(cat pool/llama/current)
+          # A worker has loaded libggml-base before it loads a backend.
+          ldd "$release/cards/libggml-cuda.so" | tee libraries.txt
+          if grep 'not found' libraries.txt | grep -vE 'libcuda\.so|libggml-base\.so'; then exit 1; fi
+
   donor:
     needs: build
     strategy:
@@ -81,6 +103,14 @@ jobs:
           "$SAHKAR" status --json --data founder | jq -e '.workers[0].library == "llama.cpp v1.0.0"'
           "$SAHKAR" chat --temperature 0 --data founder "What is a worker?" | tee answer.txt
           grep -q volunteer answer.txt
+      - name: Check that the worker has libmtmd, and has not given up a GPU
+        run: |
+          "$SAHKAR" status --verbose --data founder | tee status.txt
+          if grep 'lacks support for' status.txt; then exit 1; fi
+          sleep 5 # the worker saves its problems periodically
+          tee state.txt <~/.local/share/sahkar/worker/state
+          if grep -E 'GPU disabled|The GPU backend .* is not used' state.txt; then exit 1; fi
+          if [ "$RUNNER_OS" = macOS ]; then grep -E 'offloading [1-9]' ~/Library/Logs/sahkar-worker.log; fi
       - name: Show the logs
         if: failure()
         run: cat coordinator.log ~/.local/share/sahkar/logs/worker*

@@ -114,9 +114,6 @@ public final class LlamaCommand extends Subcommand {
                                     folder -> load(folder).release(),
                                     this::note)
                             .install(backends, drivers::obstacle);
-            if (result.backend().filter(name -> !name.equals("cpu")).isPresent()) {
-                testGpus(release).forEach(this::note);
-            }
             report(result, home);
         } catch (AccessDeniedException e) {
             throw new CommandFailure(
@@ -131,6 +128,16 @@ public final class LlamaCommand extends Subcommand {
                     e);
         }
         return ExitCode.OK;
+    }
+
+    private void report(LlamaInstaller.Result result, Path home) throws IOException {
+        if (result.backend().filter(name -> !name.equals("cpu")).isPresent()) {
+            testGpus(DownloadedRelease.of(home)).forEach(this::note);
+        }
+        requireSuccess(result, home);
+        if (result.downloadFailed()) {
+            note("'sahkar llama' tries the missing download again.");
+        }
     }
 
     private static LlamaLibrary load(Path folder) throws StageException {
@@ -164,7 +171,7 @@ public final class LlamaCommand extends Subcommand {
     }
 
     /** A fallback succeeds if the mirror lacks an archive, and fails if a download was cut off. */
-    private void report(LlamaInstaller.Result result, Path home) throws IOException {
+    static void requireSuccess(LlamaInstaller.Result result, Path home) throws IOException {
         if (!result.downloadFailed()) {
             if (result.backend().isEmpty()) {
                 throw failure("No archive of llama.cpp loads on this machine.", home);
@@ -177,7 +184,6 @@ public final class LlamaCommand extends Subcommand {
                 throw failure("The download has failed; 'sahkar llama' resumes it.", home);
             }
         }
-        note("'sahkar llama' tries the missing download again.");
     }
 
     private static Path download(
