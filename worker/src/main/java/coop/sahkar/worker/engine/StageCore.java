@@ -135,8 +135,12 @@ public final class StageCore {
             LongSupplier nanoClock,
             Consumer<RouteRequest> routes) {
         Stage stage = loaded.stage();
+        BatchPolicy sized =
+                stage.uploadsWeights()
+                        ? requested.withFullBatches(stage.shape().maxRows())
+                        : requested;
         // A recurrent stage cannot roll back to the middle of a frame; its drafts are pipelined.
-        BatchPolicy policy = stage.recurrent() ? requested.withDrafts(0) : requested;
+        BatchPolicy policy = stage.recurrent() ? sized.withDrafts(0) : sized;
         this.shape = stage.shape();
         this.limits = limits;
         this.nanoClock = nanoClock;

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.ComputeFaults;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -39,6 +40,9 @@ import org.jspecify.annotations.Nullable;
 public final class HeadGeneration {
     /** Interval of heartbeats to the client while a generation has no other events. */
     private static final long HEARTBEAT_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** Lets a stage that merges chunks compute one full batch while it collects the next. */
+    private static final int MERGING_WINDOW_ROWS = 2 * Limits.MAX_FRAME_POSITIONS;
 
     private final Drafter drafter;
     private final PromptImages images;
@@ -88,6 +92,10 @@ public final class HeadGeneration {
     /** The most positions that every stage has reported during a replay. */
     private int replayed;
 
+    /** Whether the last acknowledgement covered several chunks, which a stage had merged. */
+    private boolean chunksMerge;
+
+    private boolean acknowledgedOnRoute;
     private boolean leaving;
     private boolean done;
     private boolean failed;
@@ -177,6 +185,7 @@ public final class HeadGeneration {
      */
     public @Nullable Chunk nextChunk(int maxDrafts, long nowNanos) {
         int window = windowRows + chunkRows * pipeline.route().framesOnTheWire(chunkRows);
+        window += chunksMerge ? MERGING_WINDOW_ROWS : 0;
         if (done || fed >= known || fed - Math.max(acked, cachedAtStart) >= window) {
             return null;
         }
@@ -326,12 +335,19 @@ public final class HeadGeneration {
         }
         if (position > acked) {
             repair.onProgress();
+            chunksMerge = coversSeveralChunks(Math.max(acked, cachedAtStart), position);
+            acknowledgedOnRoute = true;
             acked = position;
             reportPrefill(position);
         }
         if (standby && position == known) {
             finish(known, new int[0], "", true);
         }
+    }
+
+    /** The first acknowledgement on a route may also cover a replay, and an image is one chunk. */
+    private boolean coversSeveralChunks(int from, int to) {
+        return acknowledgedOnRoute && to - from > chunkRows && images.spans().at(from) == null;
     }
 
     /**
@@ -396,6 +412,8 @@ public final class HeadGeneration {
     public void onRerouted(SealedTicket next, int held, long repairNanos, long nowNanos) {
         ticket = next.ticket();
         pipeline.onRerouted();
+        acknowledgedOnRoute = false;
+        chunksMerge = false;
         skipHeldPositions(held);
         routeMonitor.onRerouted(ticket.stages().size(), nowNanos);
         sink.onRerouted(next, TimeUnit.NANOSECONDS.toMicros(repairNanos));

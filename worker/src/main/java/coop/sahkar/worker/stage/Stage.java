@@ -27,6 +27,14 @@ public interface Stage extends AutoCloseable {
     }
 
     /**
+     * True if weights in RAM are uploaded to a GPU for each batch of prompt rows, which then costs
+     * almost as much as a full batch.
+     */
+    default boolean uploadsWeights() {
+        return false;
+    }
+
+    /**
      * Computes all rows as one batch and appends them to the KV cache. The rows of a sequence must
      * continue it without a gap.
      *

@@ -198,6 +198,7 @@ class ImageRingTest {
         RingSimulation ring =
                 new RingSimulation(seed).logs(random.nextBoolean() ? 400 : 100_000, 0, 160);
         ring.recurrent = seed % 4 == 3;
+        ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.distant = seed % 3 == 1;
         withImages(ring.with(route, 600, 8).with(SpareRouting.spares(route, 3), 600, 8));
         ring.routing = new SpareRouting(ring, random);

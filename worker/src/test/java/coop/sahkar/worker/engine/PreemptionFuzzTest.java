@@ -157,6 +157,7 @@ class PreemptionFuzzTest {
         RingSimulation ring =
                 new RingSimulation(seed).logs(random.nextBoolean() ? 400 : 100_000, 0, 160);
         ring.recurrent = seed % 4 == 3;
+        ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.distant = seed % 3 == 1;
         ring.drafting = seed % 2 == 0;
         ring.withOffloadBytes(random.nextBoolean() ? 8 : 1 << 20);

@@ -88,6 +88,7 @@ class RepairFuzzTest {
         ring = new RingSimulation(seed, limits, policy);
         ring.drafting = true;
         ring.recurrent = seed % 4 == 3;
+        ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.separateCaches = seed % 7 == 6;
         ring.distant = seed % 3 == 1;
         long logBytes = RingFuzzTest.oneOf(random, 0, 100, 400, 100_000);

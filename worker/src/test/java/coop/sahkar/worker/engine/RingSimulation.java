@@ -33,9 +33,11 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntToLongFunction;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 
@@ -75,11 +77,20 @@ public final class RingSimulation {
     private long offloadBytesPerPosition = Long.BYTES;
     private long nowNanos = 1;
 
+    /** A worker whose incoming links stand for its mailbox, and so are never congested. */
+    private String slowWorker = "";
+
     /** Whether workers that are added later have a recurrent state. */
     public boolean recurrent;
 
     /** Whether workers that are added later have a KV cache for each sequence. */
     boolean separateCaches;
+
+    /** The batch size of workers that are added later. */
+    public int batchRows = FakeStage.ROWS;
+
+    /** Selects the workers, of those added later, that upload weights for each batch. */
+    public Predicate<RouteStage> uploadsWeights = _ -> false;
 
     /** The budget of the disk cache of workers that are added later. */
     public long cacheDiskBytes;
@@ -110,8 +121,7 @@ public final class RingSimulation {
         public ShardCache shardCache = new ShardCache(diskCache);
         public StageCore core;
         public int largestBatch;
-        private final BatchInput rows =
-                new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
+        private final BatchInput rows = new BatchInput(Arena.ofAuto(), batchRows, FakeStage.WIDTH);
         private final Links out =
                 new Links() {
                     @Override
@@ -127,7 +137,9 @@ public final class RingSimulation {
                     @Override
                     public boolean isCongested(RouteStage to) {
                         String link = routeStage.workerId() + ">" + to.workerId();
-                        return links.containsKey(link) && congestion.nextInt(4) == 0;
+                        return links.containsKey(link)
+                                && !to.workerId().equals(slowWorker)
+                                && congestion.nextInt(4) == 0;
                     }
                 };
 
@@ -142,7 +154,10 @@ public final class RingSimulation {
         }
 
         private FakeStage newStage() {
-            FakeStage created = new FakeStage(routeStage.span(), kvCells, maxSequences, recurrent);
+            FakeStage created =
+                    new FakeStage(
+                            routeStage.span(), kvCells, maxSequences, recurrent, rows.capacity());
+            created.uploadsWeights = uploadsWeights.test(routeStage);
             created.bytesPerPosition = offloadBytesPerPosition;
             created.separateCaches = separateCaches;
             return created;
@@ -202,7 +217,7 @@ public final class RingSimulation {
                             out,
                             limits,
                             logs,
-                            policy,
+                            policy.forStage(rows.capacity()),
                             metrics,
                             () -> nowNanos,
                             this::requestRoute);
@@ -253,7 +268,17 @@ public final class RingSimulation {
 
     /** Makes each batch of a worker take the given virtual time. */
     public void setBatchMicros(String id, long micros) {
-        worker(id).stage.beforeCompute = () -> nowNanos += TimeUnit.MICROSECONDS.toNanos(micros);
+        setBatchMicros(id, _ -> micros);
+    }
+
+    /** Makes the virtual time of a worker's batch depend on its number of rows. */
+    public void setBatchMicros(String id, IntToLongFunction micros) {
+        Worker worker = worker(id);
+        worker.stage.beforeCompute =
+                () ->
+                        elapse(
+                                TimeUnit.MICROSECONDS.toNanos(
+                                        micros.applyAsLong(worker.rows.count())));
     }
 
     /** Lets virtual time pass inside a step. */
@@ -365,6 +390,36 @@ public final class RingSimulation {
         }
         choices.get(random.nextInt(choices.size())).run();
         return true;
+    }
+
+    /**
+     * Runs the ring until it is idle, with one worker so slow that the others finish all their work
+     * during each of its batches. Returns the rows of those batches.
+     */
+    public List<Integer> settleWithSlowWorker(String id) {
+        Worker slow = worker(id);
+        List<Integer> batches = new ArrayList<>();
+        slowWorker = id;
+        freeze(id);
+        slow.stage.beforeCompute = this::settle;
+        for (int i = 0; i < MAX_STEPS; i++) {
+            for (String link : List.copyOf(links.keySet())) {
+                while (receiver(link).equals(id) && links.containsKey(link)) {
+                    deliver(link, Objects.requireNonNull(links.get(link)));
+                }
+            }
+            if (slow.core.hasWork()) {
+                int before = slow.stage.computedRows();
+                slow.compute();
+                batches.add(slow.stage.computedRows() - before);
+            } else if (!step()) {
+                break;
+            }
+        }
+        slow.stage.beforeCompute = null;
+        slowWorker = "";
+        thaw(id);
+        return batches;
     }
 
     /** Runs steps until the ring is idle. */

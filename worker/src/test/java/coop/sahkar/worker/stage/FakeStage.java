@@ -18,6 +18,7 @@ public final class FakeStage extends ArithmeticStage {
     private @Nullable String refusal;
     public long bytesPerPosition = Long.BYTES;
     public boolean failsRestore;
+    public boolean uploadsWeights;
 
     /** Returns the drafts from a position on; null for a stage without multi-token prediction. */
     public @Nullable IntFunction<MtpDrafts> mtp;
@@ -40,7 +41,11 @@ public final class FakeStage extends ArithmeticStage {
     }
 
     public FakeStage(Span span, int kvCells, int maxSequences, boolean recurrent) {
-        super(shape(span, BLOCKS, kvCells, maxSequences, ROWS), recurrent);
+        this(span, kvCells, maxSequences, recurrent, ROWS);
+    }
+
+    public FakeStage(Span span, int kvCells, int maxSequences, boolean recurrent, int maxRows) {
+        super(shape(span, BLOCKS, kvCells, maxSequences, maxRows), recurrent);
     }
 
     /** Returns the tokens that the unsharded model generates for a prompt. */
@@ -80,6 +85,11 @@ public final class FakeStage extends ArithmeticStage {
     @Override
     public MtpDrafts predict(int row, int token, int count) {
         return Objects.requireNonNull(mtp).apply(positions[row] + 2);
+    }
+
+    @Override
+    public boolean uploadsWeights() {
+        return uploadsWeights;
     }
 
     @Override

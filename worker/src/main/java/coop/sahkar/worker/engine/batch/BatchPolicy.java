@@ -65,6 +65,11 @@ public record BatchPolicy(
                 : this;
     }
 
+    /** Returns the policy for a stage on which a small chunk costs almost as much as a full one. */
+    public BatchPolicy withFullBatches(int maxRows) {
+        return new BatchPolicy(maxRows, maxRows, maxRows, chunksPerStage, maxDrafts);
+    }
+
     /** Returns a copy with a different draft token limit. */
     public BatchPolicy withDrafts(int limit) {
         return new BatchPolicy(
@@ -142,7 +147,7 @@ public record BatchPolicy(
         int even = Math.ceilDiv(promptTokens, stages * chunksPerStage);
         if (promptTokens >= ATTENTION_ROWS && held + promptTokens >= SHORT_CONTEXT) {
             int rounded = even / ATTENTION_ROWS * ATTENTION_ROWS;
-            return Math.clamp(rounded, Math.min(ATTENTION_ROWS, maxChunkRows), maxChunkRows);
+            return Math.clamp(Math.max(rounded, ATTENTION_ROWS), minChunkRows, maxChunkRows);
         }
         int rounded = Math.ceilDiv(even, KERNEL_ROWS) * KERNEL_ROWS;
         return Math.clamp(rounded, minChunkRows, maxChunkRows);

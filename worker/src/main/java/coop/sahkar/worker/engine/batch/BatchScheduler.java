@@ -31,12 +31,16 @@ public final class BatchScheduler {
     /** While short prompts keep coming, long ones get one row for every so many of theirs. */
     private static final int SHORT_ROWS_PER_LONG_ROW = 4;
 
+    /** With fewer rows, llama.cpp computes weights in RAM on the CPU instead of uploading them. */
+    private static final int MIN_UPLOAD_ROWS = 32;
+
     private final StageShape shape;
     private final BatchPolicy policy;
     private final BatchInput rows;
     private final Set<StageSession> ready = new LinkedHashSet<>();
     private final boolean recurrent;
     private final boolean mixesSequences;
+    private final boolean uploadsWeights;
     private final BatchWidthTuner widthTuner = new BatchWidthTuner();
     private final PrefillPacer pacer = new PrefillPacer();
     private boolean lastWasPrefill;
@@ -51,6 +55,7 @@ public final class BatchScheduler {
         this.shape = stage.shape();
         this.recurrent = stage.recurrent();
         this.mixesSequences = stage.mixesSequences();
+        this.uploadsWeights = stage.uploadsWeights();
         this.policy = policy;
         this.rows = rows;
     }
@@ -204,7 +209,7 @@ public final class BatchScheduler {
             StageSession session = queue.next();
             int waitingRows = session.waitingRows();
             if (session.isDecoding() && rows.count() + waitingRows <= shape.maxRows()) {
-                slices.add(session.fill(rows, shape.width(), waitingRows));
+                slices.add(session.fill(rows, shape.width(), waitingRows, false));
                 queue.remove();
             }
         }
@@ -221,7 +226,9 @@ public final class BatchScheduler {
         int decoding = (int) all.stream().filter(StageSession::isPastPrompt).count();
         boolean longContext = hasLongContext(queue.getFirst());
         int pacedRows = pacer.maxRows(decoding, queue.size(), longContext);
-        if (longContext && pacedRows >= ATTENTION_ROWS) {
+        if (uploadsWeights && pacedRows >= MIN_UPLOAD_ROWS) {
+            pacedRows = shape.maxRows();
+        } else if (longContext && pacedRows >= ATTENTION_ROWS) {
             int left = queue.getFirst().remainingPromptRows();
             pacedRows = left < 2 * ATTENTION_ROWS ? Math.max(pacedRows, left) : pacedRows;
         }
@@ -242,7 +249,7 @@ public final class BatchScheduler {
             }
             int weight = isShort(session) ? 1 : -SHORT_ROWS_PER_LONG_ROW;
             int maxRows = Math.min(remaining, session.downstreamState().creditRows());
-            BatchSlice slice = session.fill(rows, shape.width(), maxRows);
+            BatchSlice slice = session.fill(rows, shape.width(), maxRows, uploadsWeights);
             if (longWaiting) {
                 overtakingRows = Math.max(0, overtakingRows + weight * slice.count());
             }

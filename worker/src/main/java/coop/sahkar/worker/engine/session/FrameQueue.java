@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine.session;
 import coop.sahkar.worker.stage.FrameSlicer;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.util.ArrayDeque;
+import java.util.Iterator;
 
 /** One session's frames waiting to be computed, with their arrival times. */
 final class FrameQueue {
@@ -28,6 +29,21 @@ final class FrameQueue {
     /** Returns the first frame. The queue must not be empty. */
     Frame first() {
         return frames.getFirst();
+    }
+
+    /** True if the first two frames are plain prompt chunks, which may share a batch. */
+    boolean startsWithTwoChunks() {
+        if (frames.size() < 2) {
+            return false;
+        }
+        Iterator<Frame> queued = frames.iterator();
+        Frame first = queued.next();
+        Frame second = queued.next();
+        return !first.wantToken()
+                && first.drafts() == 0
+                && first.acceptedDrafts().length == 0
+                && second.drafts() == 0
+                && second.acceptedDrafts().length == 0;
     }
 
     long firstArrivedNanos() {

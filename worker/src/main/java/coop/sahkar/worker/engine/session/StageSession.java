@@ -593,8 +593,10 @@ public final class StageSession {
      * Adds up to {@code maxRows} rows of the first queued frame, which must exist, to a batch.
      * Later frames wait for the next batch, so that a prompt's chunks are pipelined through the
      * route. The rows are either text, or of one tile, which must start the batch.
+     *
+     * @param merge whether to take the text rows of later frames too
      */
-    public BatchSlice fill(BatchInput rows, int width, int maxRows) {
+    public BatchSlice fill(BatchInput rows, int width, int maxRows, boolean merge) {
         ImageSpan image = profile().images().at(held);
         if (image != null) {
             return fillImage(image, rows, width, maxRows);
@@ -602,6 +604,8 @@ public final class StageSession {
         int row = rows.count();
         long arrived = waiting.firstArrivedNanos();
         int limit = Math.min(maxRows, profile().rowsToBoundary(held));
+        int position = merge ? fillLeadingChunks(rows, width, held + limit) : held;
+        limit -= position - held;
         Frame frame = waiting.first();
         if (frame.drafts() > 0 && frame.endPosition() - held > limit) {
             int rowsBeforeStep = frame.confirmedEnd() - 1 - held;
@@ -614,7 +618,7 @@ public final class StageSession {
                 frame = waiting.first();
             }
         }
-        int from = held - frame.firstPosition();
+        int from = position - frame.firstPosition();
         int count = Math.min(frame.tokens().length - from, limit);
         boolean last = from + count == frame.tokens().length;
         boolean wantToken = last && frame.wantToken() && held < frame.confirmedEnd();
@@ -634,6 +638,19 @@ public final class StageSession {
                 from == 0 ? frame.acceptedDrafts() : new int[0],
                 arrived,
                 frame.computedMicros());
+    }
+
+    /** Adds the chunks that end before {@code maxEnd} and precede another; returns their end. */
+    private int fillLeadingChunks(BatchInput rows, int width, int maxEnd) {
+        int position = held;
+        while (waiting.startsWithTwoChunks() && waiting.first().endPosition() < maxEnd) {
+            Frame chunk = waiting.first();
+            int count = chunk.endPosition() - position;
+            copyRows(chunk, position - chunk.firstPosition(), count, 0, rows, width);
+            waiting.removeFirst();
+            position += count;
+        }
+        return position;
     }
 
     /** A non-causal tile is taken whole, even if a replay has cut it into several frames. */

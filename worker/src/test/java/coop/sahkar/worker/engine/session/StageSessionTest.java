@@ -74,7 +74,7 @@ class StageSessionTest {
 
     private int[] compute(int maxRows) throws StageException {
         rows.clear();
-        BatchSlice slice = session.fill(rows, FakeStage.WIDTH, maxRows);
+        BatchSlice slice = session.fill(rows, FakeStage.WIDTH, maxRows, false);
         for (int i = 0; i < rows.count(); i++) {
             float first = rows.hiddenOf(i).getAtIndex(ValueLayout.JAVA_FLOAT, 0);
             assertThat(first).isEqualTo((float) rows.token[i]);

@@ -554,6 +554,7 @@ class TurnsFuzzTest {
         int sequences = 1 + random.nextInt(3);
         RingSimulation ring = ring(seed, logBytes);
         ring.recurrent = seed % 4 == 3;
+        ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.distant = seed % 3 == 1;
         List<Long> offloadSizes =
                 List.of(
