@@ -12,6 +12,9 @@ public enum Capability {
     EXTENDED_SAMPLING("extended samplers", "upgrade it"),
     /** Its memory formula assumes flash attention, and it can use an 8-bit KV cache. */
     FLASH_ATTENTION("flash attention", "upgrade it, and let it use the bundled llama.cpp"),
+    /** Its caches are sized for the planned sessions, and sliding windows keep only a window. */
+    PLANNED_SESSIONS("small caches for hybrid and sliding-window models", FLASH_ATTENTION.remedy),
+
     /** It reserves KV cells by a session's current length, not by its maximum. */
     GROWING_RESERVATIONS("growing KV reservations", "upgrade it"),
     ENCODERS("encoder models", FLASH_ATTENTION.remedy),

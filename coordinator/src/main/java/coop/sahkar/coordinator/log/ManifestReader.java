@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.model.gguf.SlidingWindows;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
@@ -13,6 +14,7 @@ import coop.sahkar.proto.v1.TensorEntryMessage;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Optional;
 
 /**
  * Parses the parts of a manifest that a coordinator needs. Validation is left to {@link
@@ -73,10 +75,18 @@ public final class ManifestReader {
                 m.getFileBytes(),
                 m.getKvBytesPerPositionPerBlock(),
                 m.getAttentionHeads(),
-                MemoryProfile.fromWire(m.getMemory(), m.getBlockCount()),
+                memoryProfile(m),
                 m.getKeyValues().getBytes(),
                 tensors,
                 new Encoded(encoded));
+    }
+
+    private static Optional<MemoryProfile> memoryProfile(Manifest manifest) {
+        byte[] metadata = manifest.getMetadata().toByteArray();
+        return MemoryProfile.fromWire(manifest.getMemory(), manifest.getBlockCount())
+                .map(profile ->
+                        profile.withWindow(
+                                SlidingWindows.of(metadata, profile.kvBytesPerPosition())));
     }
 
     /** Returns the GGUF key-value pairs of a manifest that has been read. */

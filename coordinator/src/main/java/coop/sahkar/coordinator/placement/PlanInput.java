@@ -106,10 +106,7 @@ public record PlanInput(
         List<KvMode> modes =
                 workers.stream()
                         .filter(PlanWorker::reporting)
-                        .map(worker ->
-                                worker.traits().has(Capability.FLASH_ATTENTION)
-                                        ? KvMode.F16
-                                        : KvMode.LEGACY)
+                        .map(worker -> KvMode.usualFor(worker.traits()::has))
                         .distinct()
                         .toList();
         return modes.isEmpty() ? List.of(KvMode.LEGACY) : modes;

@@ -60,10 +60,7 @@ final class SpanCosts {
 
     /** Returns the memory that a shard takes on this worker, including a head's draft model. */
     long memoryBytes(Span span, int kvCells, WorkerAllocation worker) {
-        KvMode mode =
-                worker.hasFlashAttention()
-                        ? footprint.modeFor(span, kvCells, worker.memoryBytes())
-                        : KvMode.LEGACY;
+        KvMode mode = footprint.modeFor(span, kvCells, worker.memoryBytes(), worker.usualKvMode());
         return memoryBytes(span, kvCells, mode) + (worker.hasLazyTables() ? 0 : lazyBytes(span));
     }
 

@@ -6,6 +6,7 @@ import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -69,8 +70,8 @@ final class WorkerAllocation {
         return mayHave(Capability.SEVERAL_STAGES);
     }
 
-    boolean hasFlashAttention() {
-        return worker.traits().has(Capability.FLASH_ATTENTION);
+    KvMode usualKvMode() {
+        return KvMode.usualFor(worker.traits()::has);
     }
 
     /** False if it is known to count a table that stays on disk as memory. */

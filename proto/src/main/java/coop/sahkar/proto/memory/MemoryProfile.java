@@ -8,7 +8,7 @@ import java.util.stream.Stream;
 
 /**
  * The memory needs of a model that follow from its metadata and not from its tensors. The publisher
- * puts them in the manifest, because coordinators do not read GGUF metadata.
+ * puts them in the manifest.
  *
  * @param kvBytesPerPosition for each layer, the bytes per position of an F16 KV cache
  * @param stateBytes for each layer, the size of one recurrent state; 0 if it has none
@@ -21,6 +21,8 @@ import java.util.stream.Stream;
  * @param projector what reading images adds
  * @param indexerFloats the floats per row and KV cell that the indexer of sparse attention needs
  * @param mtp what multi-token prediction adds
+ * @param window the sliding-window layers; not in the manifest, so that models of older publishers
+ *     have it too
  */
 public record MemoryProfile(
         LayerBytes kvBytesPerPosition,
@@ -31,7 +33,8 @@ public record MemoryProfile(
         boolean encoder,
         ProjectorProfile projector,
         int indexerFloats,
-        MtpProfile mtp) {
+        MtpProfile mtp,
+        WindowProfile window) {
     /** No size in a profile is larger, so that sums and products cannot overflow. */
     private static final long MAX_BYTES = 1L << 32;
 
@@ -52,7 +55,8 @@ public record MemoryProfile(
                 encoder,
                 ProjectorProfile.NONE,
                 0,
-                MtpProfile.NONE);
+                MtpProfile.NONE,
+                WindowProfile.NONE);
     }
 
     /** The profile of a decoder. */
@@ -106,7 +110,8 @@ public record MemoryProfile(
                                 wire.getEncoder(),
                                 ProjectorProfile.fromWire(wire.getProjector(), layers),
                                 wire.getIndexerFloats(),
-                                MtpProfile.fromWire(wire.getMtp())))
+                                MtpProfile.fromWire(wire.getMtp()),
+                                WindowProfile.NONE))
                 : Optional.empty();
     }
 
@@ -139,7 +144,8 @@ public record MemoryProfile(
                 encoder,
                 newProjector,
                 indexerFloats,
-                mtp);
+                mtp,
+                window);
     }
 
     public MemoryProfile withMtp(MtpProfile newMtp) {
@@ -152,7 +158,22 @@ public record MemoryProfile(
                 encoder,
                 projector,
                 indexerFloats,
-                newMtp);
+                newMtp,
+                window);
+    }
+
+    public MemoryProfile withWindow(WindowProfile newWindow) {
+        return new MemoryProfile(
+                kvBytesPerPosition,
+                stateBytes,
+                quantizableKv,
+                placeholderBytes,
+                activationsPerRow,
+                encoder,
+                projector,
+                indexerFloats,
+                mtp,
+                newWindow);
     }
 
     /** True if some layers keep a recurrent state instead of a KV cache. */

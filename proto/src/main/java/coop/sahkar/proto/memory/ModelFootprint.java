@@ -40,6 +40,20 @@ public record ModelFootprint(
     /** The most sessions in one shard. */
     public static final int MAX_SEQUENCES = 64;
 
+    /**
+     * The sessions that a shard has room for, however much memory each takes; llama-server's
+     * default.
+     */
+    private static final int MIN_SEQUENCES = 4;
+
+    /**
+     * Further sessions may take one part in this many of the KV cache's size, for the whole model.
+     */
+    private static final int SESSIONS_DIVISOR = 8;
+
+    /** They may always take this much. */
+    private static final long MIN_SESSIONS_BYTES = 256L << 20;
+
     /** Rows per batch on a GPU, as in llama.cpp's own programs. */
     public static final int GPU_ROWS = 512;
 
@@ -175,14 +189,19 @@ public record ModelFootprint(
         return blockBytes.sum(span) + (span.isTail(blockCount()) ? outputBytes : 0);
     }
 
-    /**
-     * The mode in which a worker with flash attention holds a shard: 8-bit only if F16 exceeds all
-     * that it lends. That does not depend on its other shards, so planner and worker always agree.
-     */
+    /** The mode in which a current worker with flash attention holds a shard. */
     public KvMode modeFor(Span span, int kvCells, long lentBytes) {
-        return profile.quantizableKv() && memoryBytes(span, kvCells, KvMode.F16) > lentBytes
-                ? KvMode.Q8
-                : KvMode.F16;
+        return modeFor(span, kvCells, lentBytes, KvMode.F16);
+    }
+
+    /**
+     * The mode in which a worker holds a shard: 8-bit only if its usual mode exceeds all that it
+     * lends. That does not depend on its other shards, so planner and worker always agree.
+     */
+    public KvMode modeFor(Span span, int kvCells, long lentBytes, KvMode usual) {
+        return profile.quantizableKv() && memoryBytes(span, kvCells, usual) > lentBytes
+                ? usual.quantized()
+                : usual;
     }
 
     /** The total memory of a shard with a KV cache of {@code kvCells} positions. */
@@ -234,7 +253,9 @@ public record ModelFootprint(
                         + (hasMtp(span) ? mtpCacheBytes(kvCells, mode) : 0);
         return mode == KvMode.LEGACY
                 ? stored + buffers.bytes(span.isTail(blockCount()), kvCells, rows)
-                : stored + computeBytes(span, kvCells, rows) + hostOnlyBytes(span, kvCells, rows);
+                : stored
+                        + computeBytes(span, kvCells, rows)
+                        + hostOnlyBytes(span, kvCells, rows, mode);
     }
 
     /** The KV cache and the recurrent states of a span. */
@@ -243,8 +264,10 @@ public record ModelFootprint(
         if (mode == KvMode.LEGACY && profile.isHybrid()) {
             return kv.max() * span.length() * kvCells;
         }
-        return inMode(kv.sum(span) * kvCells, mode)
-                + profile.stateBytes().sum(span) * STATES_PER_SEQUENCE * maxSequences(kvCells);
+        int sequences = maxSequences(kvCells, mode);
+        long unusedCells = mode.plansSessions() ? kvCells - windowCells(sequences, kvCells) : 0;
+        return inMode(kv.sum(span) * kvCells - profile.window().sum(span) * unusedCells, mode)
+                + profile.stateBytes().sum(span) * STATES_PER_SEQUENCE * sequences;
     }
 
     /** The KV cache of the multi-token prediction block. */
@@ -253,22 +276,67 @@ public record ModelFootprint(
     }
 
     private static long inMode(long f16Bytes, KvMode mode) {
-        return mode == KvMode.Q8
+        return mode.isQuantized()
                 ? (f16Bytes + F16_BLOCK_BYTES - 1) / F16_BLOCK_BYTES * Q8_BLOCK_BYTES
                 : f16Bytes;
     }
 
     /**
-     * The most sessions in a shard. A recurrent layer gets about as much memory for its states as
-     * an attention layer for its KV cache.
+     * The most sessions in a shard. Each has recurrent states or a sliding window of its own,
+     * whatever its length, so their number follows from the size of the KV cache.
      */
     public int maxSequences(int kvCells) {
+        if (!profile.isHybrid() && profile.window().positions() == 0) {
+            return MAX_SEQUENCES;
+        }
+        Span all = new Span(0, blockCount());
+        long windowBytes = profile.window().sum(all);
+        long budget =
+                Math.max(
+                        MIN_SESSIONS_BYTES,
+                        (profile.kvBytesPerPosition().sum(all) - windowBytes)
+                                * kvCells
+                                / SESSIONS_DIVISOR);
+        long stateBytes = STATES_PER_SEQUENCE * profile.stateBytes().sum(all);
+        long allowed =
+                Math.max(
+                        budget,
+                        stateBytes * MIN_SEQUENCES
+                                + windowBytes * windowCells(MIN_SEQUENCES, kvCells));
+        // The planner calls this in its inner loops, hence the binary search.
+        int low = Math.min(MIN_SEQUENCES, sequenceLimit(kvCells));
+        int high = sequenceLimit(kvCells);
+        while (low < high) {
+            int middle = (low + high + 1) / 2;
+            if (stateBytes * middle + windowBytes * windowCells(middle, kvCells) > allowed) {
+                high = middle - 1;
+            } else {
+                low = middle;
+            }
+        }
+        return low;
+    }
+
+    private int maxSequences(int kvCells, KvMode mode) {
+        return mode.plansSessions() ? maxSequences(kvCells) : sequenceLimit(kvCells);
+    }
+
+    /**
+     * What older workers allocate, and older coordinators plan for. A recurrent layer gets about as
+     * much memory for its states as an attention layer for its KV cache.
+     */
+    private int sequenceLimit(int kvCells) {
         if (!profile.isHybrid()) {
             return MAX_SEQUENCES;
         }
         long budgetBytes = kvCells * profile.kvBytesPerPosition().max();
         long sequences = budgetBytes / (STATES_PER_SEQUENCE * profile.stateBytes().max());
         return (int) Math.max(1, Math.min(sequences, MAX_SEQUENCES));
+    }
+
+    private int windowCells(int sequences, int kvCells) {
+        return WindowProfile.cells(
+                profile.window().positions(), sequences, Math.max(GPU_ROWS, batchRows()), kvCells);
     }
 
     /** The buffers of the device that computes a shard with flash attention. */
@@ -297,26 +365,33 @@ public record ModelFootprint(
      * model too.
      */
     public long hostOnlyBytes(Span span, int kvCells, int rows) {
+        return hostOnlyBytes(span, kvCells, rows, KvMode.F16);
+    }
+
+    private long hostOnlyBytes(Span span, int kvCells, int rows, KvMode mode) {
         boolean head = span.isHead();
         boolean tail = span.isTail(blockCount());
         if (!head && !tail) {
             return 0;
         }
         // A context reserves a row of logits per sequence, even if it never computes any.
-        long sequences =
-                1 + maxSequences(kvCells) * (profile.isHybrid() ? STATES_PER_SEQUENCE : 1L);
+        int sessions = maxSequences(kvCells, mode);
+        long sequences = 1 + sessions * (profile.isHybrid() ? STATES_PER_SEQUENCE : 1L);
+        if (mode.plansSessions() && windowCells(sessions, kvCells) < kvCells) {
+            sequences = WindowProfile.windows(profile.window().positions(), sessions);
+        }
         long logitRows =
                 Math.max(sequences, tail || profile.isHybrid() ? Math.min(rows, kvCells) : 0);
         return TOKENIZER_EXPANSION * keyValueBytes
                 + (head ? profile.projector().memoryBytes() : 0)
                 + (head && tail ? 0 : profile.placeholderBytes())
-                + (hasMtp(span) ? mtpHostBytes(kvCells, rows) : 0)
+                + (hasMtp(span) ? mtpHostBytes(sessions, rows) : 0)
                 + logitRows * buffers.vocabulary() * Float.BYTES;
     }
 
     /** An MTP block's logits, and the hidden states of each sequence and of a batch. */
-    private long mtpHostBytes(int kvCells, int rows) {
-        long sequences = 1L + maxSequences(kvCells);
+    private long mtpHostBytes(int sessions, int rows) {
+        long sequences = 1L + sessions;
         // A batch's states are in the trunk's output, in the block's input, and in two copies of
         // that.
         long states = sequences * MTP_HISTORY_ROWS + 4L * rows;

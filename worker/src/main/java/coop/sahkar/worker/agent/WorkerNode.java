@@ -292,7 +292,7 @@ public final class WorkerNode implements AutoCloseable {
     /** A worker has every capability of its release, unless its llama.cpp lacks what that needs. */
     private static boolean supports(LlamaLibrary library, Capability capability) {
         return switch (capability) {
-            case FLASH_ATTENTION, IMAGE_ROWS -> library.hasFlashAttention();
+            case FLASH_ATTENTION, PLANNED_SESSIONS, IMAGE_ROWS -> library.hasFlashAttention();
             case ENCODERS -> LlamaEncoder.isSupportedBy(library);
             case V09_MODELS -> library.isAtLeast(LlamaRelease.V0_9);
             case IMAGE_ENCODER -> LlamaProjector.unavailableReason(library).isEmpty();

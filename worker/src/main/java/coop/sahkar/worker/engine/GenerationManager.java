@@ -41,7 +41,7 @@ final class GenerationManager {
     private static final ByteBuffer NO_HIDDEN = ByteBuffer.allocate(0).asReadOnlyBuffer();
 
     private final @Nullable Vocabulary vocabulary;
-    private final boolean recurrent;
+    private final boolean needsCheckpoints;
     private final BatchPolicy policy;
     private final EngineLimits limits;
 
@@ -50,7 +50,7 @@ final class GenerationManager {
 
     GenerationManager(LoadedStage loaded, BatchPolicy policy, EngineLimits limits) {
         this.vocabulary = loaded.vocabulary();
-        this.recurrent = loaded.stage().recurrent();
+        this.needsCheckpoints = loaded.stage().needsCheckpoints();
         this.policy = policy;
         this.limits = limits;
     }
@@ -168,7 +168,7 @@ final class GenerationManager {
                                     turn, retention.positions(), existing.turn(), common);
         }
         int[] tokens = start.allTokens();
-        boolean hasCheckpoints = recurrent && start.cacheTtlMillis() > 0;
+        boolean hasCheckpoints = needsCheckpoints && start.cacheTtlMillis() > 0;
         GenerationProfile profile =
                 new GenerationProfile(
                         tokens.length,

@@ -6,8 +6,8 @@ import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /**
- * Chooses where a hybrid model saves its recurrent state in a prompt: where a later prompt is
- * likely to diverge from this one. Pure.
+ * Chooses where stages save a recurrent state or a sliding window in a prompt: where a later prompt
+ * is likely to diverge from this one. Pure.
  */
 public final class CheckpointPlan {
     /** The shortest interval between the checkpoints that do not depend on messages. */

@@ -4,6 +4,7 @@ import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
+import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -105,7 +106,9 @@ final class AbiVersioned extends LlamaAbi {
         } else if (!placement.shares().isEmpty()) {
             // Left to itself, llama.cpp divides layers by their number, and not by their size.
             MemorySegment devices = arena.allocate(ADDRESS, placement.shares().size() + 1L);
-            MemorySegment split = arena.allocate(JAVA_FLOAT, placement.shares().size());
+            // llama.cpp reads a share for every device that it could have.
+            MemorySegment split =
+                    arena.allocate(JAVA_FLOAT, Math.max(maxDevices(), placement.shares().size()));
             for (int i = 0; i < placement.shares().size(); i++) {
                 WeightPlacement.Share share = placement.shares().get(i);
                 devices.setAtIndex(ADDRESS, i, MemorySegment.ofAddress(share.card().handle()));
@@ -115,15 +118,22 @@ final class AbiVersioned extends LlamaAbi {
         }
     }
 
+    long maxDevices() {
+        try {
+            return (long) symbols().of("llama_max_devices", JAVA_LONG).invokeExact();
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
     /**
-     * Uses a unified KV cache, as b4916 does, because only then can sequences share a prefix.
-     * Layers with a {@link SlidingWindow} also get a full-size cache. Neither holds for a model
-     * that needs separate caches.
+     * Uses a unified KV cache, as b4916 does, because only then can sequences share a prefix. A
+     * model that needs separate caches is the exception.
      */
     @Override
     void setContextParams(Struct params, ContextConfig config) {
         // llama.cpp reserves one output per sequence and aborts if the limit is lower.
-        int outputs = Math.max(config.options().maxRows(), config.sequences());
+        int outputs = Math.max(config.maxOutputs(), config.sequences());
         int flashAttention = config.gpu() ? FLASH_ATTENTION_AUTO : FLASH_ATTENTION_ON;
         params.set(
                         "flash_attn_type",
@@ -134,7 +144,7 @@ final class AbiVersioned extends LlamaAbi {
                 .set("n_outputs_max", outputs)
                 .set("n_outputs_max_per_seq", outputs)
                 .set("op_offload", config.gpu())
-                .set("swa_full", !config.separateCaches())
+                .set("swa_full", !config.separateCaches() && !config.windowsOnly())
                 .set("kv_unified", !config.separateCaches());
         if (config.mtp()) {
             params.set("ctx_type", CONTEXT_MTP);

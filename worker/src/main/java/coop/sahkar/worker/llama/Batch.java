@@ -29,6 +29,7 @@ final class Batch {
 
     private final StageShape shape;
     private final boolean tokensOnly;
+    private final StageOutput output;
     private final MemorySegment struct;
     private final MemorySegment tokens;
     private final MemorySegment positions;
@@ -44,6 +45,11 @@ final class Batch {
      *     other than the head
      */
     Batch(StageShape shape, boolean tokensOnly, Arena arena) {
+        this(shape, tokensOnly, StageOutput.LOGITS, arena);
+    }
+
+    Batch(StageShape shape, boolean tokensOnly, StageOutput output, Arena arena) {
+        this.output = output;
         this.shape = shape;
         this.tokensOnly = tokensOnly;
         int rows = shape.maxRows();
@@ -113,9 +119,10 @@ final class Batch {
             MemorySegment.copy(rows.token, 0, tokens, JAVA_INT, 0, count);
         }
         for (int row = 0; row < count; row++) {
-            // Other stages forward every row's hidden state, so their last layer must output all
-            // rows.
-            boolean needsOutput = !shape.isTail() || rows.wantLogits[row];
+            boolean needsOutput =
+                    output == StageOutput.LOGITS
+                            ? rows.wantLogits[row]
+                            : output != StageOutput.NO_ROWS;
             outputFlags.set(JAVA_BYTE, row, (byte) (needsOutput ? 1 : 0));
         }
         return struct;

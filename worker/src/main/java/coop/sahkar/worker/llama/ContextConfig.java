@@ -10,6 +10,9 @@ import java.lang.foreign.MemorySegment;
  * @param evalCallback the {@code cb_eval} function, or NULL
  * @param gpu whether KV and other tensors may live on a GPU
  * @param separateCaches whether each sequence has a KV cache of the full size to itself
+ * @param windowsOnly whether sliding-window layers have one window per sequence instead of all
+ *     cells
+ * @param maxOutputs the most rows of a batch that are outputs
  * @param mtp whether it computes the model's multi-token prediction block instead of its layers
  */
 record ContextConfig(
@@ -19,6 +22,8 @@ record ContextConfig(
         MemorySegment evalCallback,
         boolean gpu,
         boolean separateCaches,
+        boolean windowsOnly,
+        int maxOutputs,
         boolean mtp) {
     /** The parameters of a context with a unified KV cache. */
     ContextConfig(
@@ -27,12 +32,29 @@ record ContextConfig(
             boolean hiddenStates,
             MemorySegment evalCallback,
             boolean gpu) {
-        this(options, sequences, hiddenStates, evalCallback, gpu, false, false);
+        this(
+                options,
+                sequences,
+                hiddenStates,
+                evalCallback,
+                gpu,
+                false,
+                false,
+                options.maxRows(),
+                false);
     }
 
     /** The parameters of the context of a multi-token prediction block. */
     static ContextConfig ofMtp(StageOptions options, boolean gpu) {
         return new ContextConfig(
-                options, options.maxSequences(), false, MemorySegment.NULL, gpu, false, true);
+                options,
+                options.maxSequences(),
+                false,
+                MemorySegment.NULL,
+                gpu,
+                false,
+                false,
+                1,
+                true);
     }
 }

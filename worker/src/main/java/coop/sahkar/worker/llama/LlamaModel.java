@@ -34,7 +34,7 @@ public final class LlamaModel implements AutoCloseable {
 
     private final LlamaLibrary library;
     private final Path file;
-    private final int gpuLayers;
+    private final WeightPlacement placement;
     private final boolean mtpLoaded;
     private final Arena arena = Arena.ofShared();
     private final MemorySegment handle;
@@ -42,11 +42,11 @@ public final class LlamaModel implements AutoCloseable {
     private int openStages;
 
     private LlamaModel(
-            LlamaLibrary library, Path file, int gpuLayers, boolean mtpLoaded, MemorySegment raw) {
+            LlamaLibrary library, Path file, WeightPlacement placement, boolean mtpLoaded, MemorySegment raw) {
         this.mtpLoaded = mtpLoaded;
         this.library = library;
         this.file = file;
-        this.gpuLayers = gpuLayers;
+        this.placement = placement;
         handle = raw.reinterpret(arena, null);
         MemorySegment vocabularyHandle = library.models().vocabulary(handle);
         vocabulary =
@@ -113,7 +113,7 @@ public final class LlamaModel implements AutoCloseable {
         } finally {
             LOAD_LOCK.unlock();
         }
-        LlamaModel model = new LlamaModel(library, file, placement.gpuLayers(), loadMtp, raw);
+        LlamaModel model = new LlamaModel(library, file, placement, loadMtp, raw);
         model.checkSupported();
         return model;
     }
@@ -185,7 +185,7 @@ public final class LlamaModel implements AutoCloseable {
         return metadata(key).map(Integer::parseInt).orElse(1);
     }
 
-    private String architectureId() {
+    String architectureId() {
         return metadata("general.architecture").orElse("");
     }
 
@@ -293,8 +293,12 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     boolean usesGpu() {
-        return gpuLayers != 0;
-    }
+        return placement.gpuLayers() != 0;
+}
+
+boolean hasHostExperts() {
+return usesGpu() && placement.hostExpertLayers() > 0;
+}
 
     MemorySegment handle() {
         return handle;
@@ -302,6 +306,11 @@ public final class LlamaModel implements AutoCloseable {
 
     Path file() {
         return file;
+    }
+
+    /** Computes a batch in one of this model's contexts, and returns llama.cpp's result code. */
+    int decode(MemorySegment context, MemorySegment batch) {
+        return library.abi().decode(library.contexts(), context, batch);
     }
 
     /** Opens a context; it counts as open until {@link #onContextClosed}. */

@@ -6,7 +6,8 @@ import coop.sahkar.worker.stage.OffloadedKv;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A sequence's KV, serialized by {@link KvSerializer}, or a checkpoint of its recurrent state.
+ * A sequence's KV, serialized by {@link KvSerializer}, or a checkpoint of its recurrent state or
+ * sliding window.
  *
  * @param format names the layers and the KV type; only a stage with the same can restore it
  * @param partPositions the positions in each part but the last
@@ -16,17 +17,23 @@ import org.jspecify.annotations.Nullable;
 record LlamaOffloadedKv(
         String format,
         int positions,
+        int minRollback,
         ImageSpans images,
         int partPositions,
         StateParts parts,
         MtpDrafter.@Nullable Saved mtp)
         implements OffloadedKv {
 
-    /** With images, llama.cpp's positions differ from ours, so all parts are restored. */
+    /**
+     * With images, llama.cpp's positions differ from ours, so all parts are restored. So they are
+     * if only the last ones have a sliding window.
+     */
     @Override
     public int positionsToRestore(int wanted) {
         long wholeParts = (long) Math.ceilDiv(wanted, partPositions) * partPositions;
-        return images.isEmpty() ? (int) Math.min(positions, wholeParts) : positions;
+        return images.isEmpty() && wanted >= minRollback
+                ? (int) Math.min(positions, wholeParts)
+                : positions;
     }
 
     /** The few hidden states of {@link #mtp} always stay in memory, and are not counted. */

@@ -1,8 +1,10 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.SlidingWindows;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
@@ -19,6 +21,7 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
+import java.util.Objects;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -35,6 +38,12 @@ public final class LlamaStage implements Stage {
 
     /** {@code llama_decode} rejected the input before computing, so no device is at fault. */
     private static final int INVALID_BATCH = -1;
+
+    /**
+     * {@code llama_decode} could not allocate its buffers, as when a game has taken the GPU's
+     * memory.
+     */
+    private static final int ALLOCATION_FAILED = -2;
 
     /** Shard metadata key that names a layer's output tensor, if it differs from the default. */
     private static final String EXIT_KEY = "sahkar.exit";
@@ -87,11 +96,21 @@ public final class LlamaStage implements Stage {
                         : null;
         injector = HiddenStateInjector.of(model, span.isHead(), streamRows);
         tap = newTap(tail, (long) options.maxRows() * model.rowWidth() * Float.BYTES, streamRows);
-        context = openContext(model, options, !tail).reinterpret(arena, null);
+        StageOutput output =
+                tail
+                        ? StageOutput.LOGITS
+                        : StageOutput.beforeTail(
+                                model, span.isHead(), contextSequences(model, options));
+        context = openContext(options, output).reinterpret(arena, null);
+        lengths = new int[options.maxSequences()];
         checkpoints = model.isHybrid() ? newCheckpoints(options.maxSequences()) : null;
         window =
                 new SlidingWindow(
-                        library.abi(), context, model.slidingWindow(), options.maxSequences());
+                        library,
+                        context,
+                        model.slidingWindow(),
+                        windowCells(model, options),
+                        lengths);
         serializer =
                 new KvSerializer(library, context, window, checkpoints == null && !separateCaches);
         shape =
@@ -111,10 +130,9 @@ public final class LlamaStage implements Stage {
                                 library.release(),
                                 options.kvType(),
                                 library.abi().flashAttention(options) ? " flash" : "");
-        batch = new Batch(shape, span.isHead() || injector.isActive(), arena);
+        batch = new Batch(shape, span.isHead() || injector.isActive(), output, arena);
         rowValidator = new RowValidator(shape, model.maxPositions(), model.inputWidth());
         candidates = tail ? new Candidates(vocabulary, arena) : null;
-        lengths = new int[options.maxSequences()];
         images = new ImageSpans[options.maxSequences()];
         Arrays.fill(images, ImageSpans.NONE);
         mtp = tail ? MtpDrafter.open(model, context, options, arena) : null;
@@ -144,8 +162,10 @@ public final class LlamaStage implements Stage {
                     "%s has %d layers, which does not match layers %s of %d"
                             .formatted(model.file(), model.blocks(), span, blockCount));
         }
-        int shadows = model.slidingWindow() == SlidingWindow.NONE ? 0 : options.maxSequences();
-        int sequences = contextSequences(model, options) + shadows;
+        int sequences =
+                model.slidingWindow() == SlidingWindow.NONE
+                        ? contextSequences(model, options)
+                        : 2 * options.maxSequences() + 1;
         if (sequences > model.library().maxSequences()) {
             throw new StageException(
                     "llama.cpp %s supports at most %d sequences, not %d"
@@ -175,26 +195,58 @@ public final class LlamaStage implements Stage {
 
     private static int contextSequences(LlamaModel model, StageOptions options) {
         int userSequences = options.maxSequences();
+        if (windowCells(model, options) != SlidingWindow.UNBOUNDED) {
+            return WindowProfile.windows(model.slidingWindow(), userSequences);
+        }
         int scratch = model.slidingWindow() == SlidingWindow.NONE ? 0 : 1;
         return model.isHybrid() && !model.needsSeparateCaches()
                 ? RecurrentCheckpoints.totalSequences(userSequences)
                 : userSequences + scratch;
     }
 
-    private MemorySegment openContext(LlamaModel model, StageOptions options, boolean hiddenStates)
+    /** The cells of a sliding-window layer, if they are fewer than those of the other layers. */
+    private static int windowCells(LlamaModel model, StageOptions options) {
+        if (model.slidingWindow() == SlidingWindow.NONE
+                || !SlidingWindows.isSupported(model.architectureId())) {
+            return SlidingWindow.UNBOUNDED;
+        }
+        int cells =
+                WindowProfile.cells(
+                        model.slidingWindow(),
+                        options.maxSequences(),
+                        options.maxRows(),
+                        options.kvCells());
+        return cells < options.kvCells() ? cells : SlidingWindow.UNBOUNDED;
+    }
+
+    private MemorySegment openContext(StageOptions options, StageOutput output)
             throws StageException {
+        int maxOutputs =
+                switch (output) {
+                    case LOGITS ->
+                            model.usesGpu()
+                                    ? Math.min(BatchInput.MAX_LOGIT_ROWS, options.maxRows())
+                                    : options.maxRows();
+                    case NO_ROWS -> 1;
+                    case POOLED, UNUSED_LOGITS -> options.maxRows();
+                };
         try {
-            return model.openContext(
-                    new ContextConfig(
-                            options,
-                            contextSequences(model, options),
-                            // In embeddings mode, a hybrid model would compute each sequence
-                            // separately.
-                            hiddenStates && !model.isHybrid(),
-                            tap.callback(arena),
-                            model.usesGpu(),
-                            separateCaches,
-                            false));
+            MemorySegment opened =
+                    model.openContext(
+                            new ContextConfig(
+                                    options,
+                                    contextSequences(model, options),
+                                    output == StageOutput.POOLED,
+                                    tap.callback(arena),
+                                    model.usesGpu(),
+                                    separateCaches,
+                                    windowCells(model, options) != SlidingWindow.UNBOUNDED,
+                                    maxOutputs,
+                                    false));
+            if (output == StageOutput.NO_ROWS) {
+                Objects.requireNonNull(library.mtp()).setOutput(opened, true, false);
+            }
+            return opened;
         } catch (StageException e) {
             arena.close();
             throw e;
@@ -221,6 +273,11 @@ public final class LlamaStage implements Stage {
                                 rows.sequence[row] != rows.sequence[0]
                                         || rows.sharedWith[row] != 0)) {
             throw new StageException("a batch has several sequences; this model takes one");
+        }
+        if (shape.isTail() && model.usesGpu() && !rows.hasLogitRoom(0)) {
+            throw new StageException(
+                    "a batch requests logits for more than %d rows"
+                            .formatted(BatchInput.MAX_LOGIT_ROWS));
         }
         ImageSpan image = rows.image();
         if (image == null) {
@@ -250,6 +307,7 @@ public final class LlamaStage implements Stage {
         if (checkpoints != null) {
             checkpoints.save(rows, lengths);
         }
+        window.makeRoom(rows.count());
         if (mtp != null) {
             mtp.beforeBatch();
         }
@@ -299,6 +357,21 @@ public final class LlamaStage implements Stage {
         return checkpoints != null;
     }
 
+@Override
+public boolean uploadsWeights() {
+return model.hasHostExperts();
+}
+
+    @Override
+    public boolean needsCheckpoints() {
+        return recurrent() || window.isBounded();
+    }
+
+    @Override
+    public int minRollback(int sequence) {
+        return window.minRollback(sequence);
+    }
+
     /** {@inheritDoc} llama.cpp would compute sequences with separate caches in several passes. */
     @Override
     public boolean mixesSequences() {
@@ -315,7 +388,7 @@ public final class LlamaStage implements Stage {
 
     private int decode(MemorySegment nativeBatch, long hiddenBytes) {
         tap.arm(hiddenBytes);
-        return library.abi().decode(library.contexts(), context, nativeBatch);
+        return model.decode(context, nativeBatch);
     }
 
     /**
@@ -338,6 +411,10 @@ public final class LlamaStage implements Stage {
             return new KvCacheFullException(
                     "the KV cache of %d positions has no room for %d more; release sequences"
                             .formatted(shape.kvCells(), rows));
+        }
+        if (code == ALLOCATION_FAILED) {
+            throw new StageLostException(
+                    "no memory is left for a batch of %d rows".formatted(rows));
         }
         if (code != 0) {
             if (model.usesGpu() && code != INVALID_BATCH) {
@@ -425,38 +502,63 @@ public final class LlamaStage implements Stage {
         requireSequence(sequence);
         int length = checkpoint.positions();
         RecurrentStateBindings states = library.contexts().recurrentStates();
-        if (checkpoints == null
-                || states == null
+        if (states == null
                 || position >= lengths[sequence]
-                || checkpoints.rollbackLength(sequence, position) >= length) {
+                || rollbackLength(sequence, position) >= length) {
             return truncate(sequence, position);
+        }
+        if (checkpoints == null) {
+            window.beforeCheckpointRestore(sequence, length);
         }
         if (!(checkpoint instanceof LlamaOffloadedKv saved)
                 || !saved.parts().read(0, state -> states.restore(context, state, sequence))) {
             return truncate(sequence, 0);
         }
-        // The recurrent state now ends there, so llama.cpp can remove the later KV cells.
-        library.abi().truncate(context, sequence, images[sequence].ropeEnd(length));
-        checkpoints.discardAfter(sequence, length);
+        if (checkpoints == null) {
+            window.setMinRollback(sequence, length);
+            window.pin(sequence);
+        } else {
+            // The recurrent state now ends there, so llama.cpp can remove the later KV cells.
+            library.abi().truncate(context, sequence, images[sequence].ropeEnd(length));
+            checkpoints.discardAfter(sequence, length);
+        }
         setLength(sequence, length);
         return length;
     }
 
+    /** Returns the positions that a truncation without a checkpoint keeps. */
+    private int rollbackLength(int sequence, int position) {
+        if (checkpoints != null) {
+            return checkpoints.rollbackLength(sequence, position);
+        }
+        int length = images[sequence].separablePrefix(position);
+        return length < window.minRollback(sequence) ? 0 : length;
+    }
+
     @Override
     public @Nullable OffloadedKv checkpoint(int sequence, long maxBytes) {
+        return checkpointTo(sequence, inMemory(maxBytes));
+    }
+
+    @Override
+    public @Nullable OffloadedKv checkpoint(int sequence, KvDisk disk) {
+        return checkpointTo(sequence, onDisk(disk));
+    }
+
+    private @Nullable OffloadedKv checkpointTo(int sequence, Allocator allocator) {
         requireOwner();
         requireSequence(sequence);
         RecurrentStateBindings states = library.contexts().recurrentStates();
         boolean separable =
                 images[sequence].separablePrefix(lengths[sequence]) == lengths[sequence];
-        if (checkpoints == null || states == null || !canSerialize() || !separable) {
+        if (!needsCheckpoints() || states == null || !canSerialize() || !separable) {
             return null;
         }
         long bytes = states.bytes(context, sequence);
-        if (bytes <= 0 || bytes > maxBytes) {
+        StateParts parts = bytes > 0 ? allocator.allocate(bytes) : null;
+        if (parts == null) {
             return null;
         }
-        StateParts parts = new StateParts(null);
         if (!parts.add(bytes, state -> states.save(context, state, sequence))) {
             parts.close();
             return null;
@@ -469,6 +571,7 @@ public final class LlamaStage implements Stage {
         return new LlamaOffloadedKv(
                 kvFormat,
                 lengths[sequence],
+                window.minRollback(sequence),
                 images[sequence],
                 serializer.partPositions(),
                 parts,
@@ -482,7 +585,7 @@ public final class LlamaStage implements Stage {
 
     private void truncateTo(int sequence, int position) {
         if (checkpoints == null) {
-            int length = images[sequence].separablePrefix(position);
+            int length = rollbackLength(sequence, position);
             window.truncate(sequence, images[sequence].ropeEnd(length));
             setLength(sequence, length);
         } else {
@@ -501,7 +604,7 @@ public final class LlamaStage implements Stage {
     /** True if the first {@code end} positions of a sequence can be copied without the others. */
     private boolean isSeparable(int sequence, int end) {
         return end == lengths[sequence]
-                || (checkpoints == null && images[sequence].separablePrefix(end) == end);
+                || (checkpoints == null && rollbackLength(sequence, end) == end);
     }
 
     @Override
@@ -535,28 +638,35 @@ public final class LlamaStage implements Stage {
     public void branch(int from, int to, int shared, int end) {
         requireSequence(from);
         boolean splitsState = (checkpoints != null && shared > 0) || !isSeparable(from, end);
-        if (shared > end || end > lengths[from] || splitsState || truncate(to, shared) != shared) {
+        boolean valid = shared <= end && end <= lengths[from] && !splitsState;
+        // A pruned window may have left a gap between the two, so that all must be copied.
+        int kept =
+                valid
+                        ? truncate(
+                                to,
+                                shared < window.minRollback(from) - window.positions() ? 0 : shared)
+                        : 0;
+        if (!valid || (kept != shared && !window.isBounded())) {
             throw new IllegalArgumentException(
                     "sequence %d cannot get positions %d to %d of sequence %d"
                             .formatted(to, shared, end, from));
         }
-        if (end > shared) {
+        if (end > kept) {
             images[to] = images[from].within(end);
             if (checkpoints == null) {
                 library.abi()
-                        .copy(
-                                context,
-                                from,
-                                to,
-                                images[to].ropeEnd(shared),
-                                images[to].ropeEnd(end));
+                        .copy(context, from, to, images[to].ropeEnd(kept), images[to].ropeEnd(end));
             } else {
                 library.abi().copyAll(context, from, to);
+                checkpoints.onCopied(to, end);
+            }
+            if (kept == 0) {
+                window.setMinRollback(to, window.minRollback(from));
             }
             if (mtp != null) {
-                mtp.branch(from, to, shared, end);
+                mtp.branch(from, to, kept, end);
             }
-            grow(to, end - shared);
+            grow(to, end - kept);
         }
     }
 
@@ -568,17 +678,12 @@ public final class LlamaStage implements Stage {
     /** {@inheritDoc} A hybrid model loses its {@link RecurrentCheckpoints}. */
     @Override
     public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
-        return offloadTo(sequence, bytes -> bytes > maxBytes ? null : new StateParts(null));
+        return offloadTo(sequence, inMemory(maxBytes));
     }
 
     @Override
     public @Nullable OffloadedKv offload(int sequence, KvDisk disk) {
-        return offloadTo(
-                sequence,
-                bytes -> {
-                    KvDisk.KvFile file = disk.create(bytes);
-                    return file == null ? null : new StateParts(file);
-                });
+        return offloadTo(sequence, onDisk(disk));
     }
 
     private @Nullable OffloadedKv offloadTo(int sequence, Allocator allocator) {
@@ -596,10 +701,22 @@ public final class LlamaStage implements Stage {
         @Nullable StateParts allocate(long bytes);
     }
 
+    private static Allocator inMemory(long maxBytes) {
+        return bytes -> bytes > maxBytes ? null : new StateParts(null);
+    }
+
+    private static Allocator onDisk(KvDisk disk) {
+        return bytes -> {
+            KvDisk.KvFile file = disk.create(bytes);
+            return file == null ? null : new StateParts(file);
+        };
+    }
+
     private @Nullable LlamaOffloadedKv save(int sequence, Allocator allocator) {
         if (lengths[sequence] == 0 || !canSerialize()) {
             return null;
         }
+        window.prune(sequence); // so that there is always room to restore it
         int end = images[sequence].ropeEnd(lengths[sequence]);
         long bytes = serializer.bytes(sequence, end);
         long mtpBytes = mtp == null ? 0 : mtp.savedBytes(sequence);
@@ -630,11 +747,13 @@ public final class LlamaStage implements Stage {
         int length = offloaded.positionsToRestore(positions);
         int end = offloaded.images().ropeEnd(length);
         StateParts parts = offloaded.parts();
+        window.makeRoom(window.prunedCells());
         if (!serializer.restore(parts, end, sequence)
                 && !(library.abi().compact(context) && serializer.restore(parts, end, sequence))) {
             return false;
         }
         images[sequence] = offloaded.images();
+        window.setMinRollback(sequence, offloaded.minRollback());
         MtpDrafter.Saved saved = offloaded.mtp();
         if (mtp != null && saved != null) {
             mtp.restore(saved, parts, sequence);

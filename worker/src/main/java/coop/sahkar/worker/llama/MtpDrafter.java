@@ -21,8 +21,10 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The block is one more layer, with a context and a KV cache of its own. Its row at position p
  * takes token p and the trunk's hidden state at p - 1, and predicts token p + 1. To draft further,
- * the block takes its own hidden state in place of the trunk's. Every batch and cache operation of
- * the stage is repeated here, on sequences with the same ids.
+ * the block takes its own hidden state in place of the trunk's. Every cache operation of the stage
+ * is repeated here, on sequences with the same ids. Rows are queued until a prediction or such an
+ * operation needs them, so that a block that is rarely asked computes few batches. Batches without
+ * {@link BatchInput#requestMtp} are not computed at all.
  *
  * <p>Drafts never change the output, so the block's input may be incomplete:
  *
@@ -40,6 +42,8 @@ final class MtpDrafter implements AutoCloseable {
     /** Tokens whose logits are this far below the largest do not affect a percentage. */
     private static final float NEGLIGIBLE_LOGIT_GAP = 20;
 
+    private static final int DROPPED = -1;
+
     private final LlamaModel model;
     private final LlamaAbi abi;
     private final ContextBindings calls;
@@ -51,16 +55,19 @@ final class MtpDrafter implements AutoCloseable {
     private final RecentHiddenStates history;
     private final Batch batch;
 
-    /** The stage's last batch, with the hidden state before each row. */
-    private final BatchInput mirrored;
+    /** The rows that the block has yet to compute, with the hidden state before each. */
+    private final BatchInput queued;
 
     private final BatchInput draft;
 
-    /** The sequence in which drafts are computed. */
+    /** Holds a sequence's later positions while drafts take their place. */
     private final int scratch;
 
-    /** For each row of the last batch, false once its sequence has dropped it. */
-    private final boolean[] live;
+    /** For each row of the last batch, its sequence; {@link #DROPPED} once that has removed it. */
+    private final int[] lastSequences;
+
+    private final int[] lastPositions;
+    private int lastRows;
 
     private boolean active = true;
 
@@ -92,9 +99,10 @@ final class MtpDrafter implements AutoCloseable {
                 new StageShape(
                         new Span(0, 1), 1, width, vocabulary, options.kvCells(), scratch, rows);
         batch = new Batch(shape, true, arena);
-        mirrored = new BatchInput(arena, rows, width);
+        queued = new BatchInput(arena, rows, width);
         draft = new BatchInput(arena, 1, width);
-        live = new boolean[rows];
+        lastSequences = new int[rows];
+        lastPositions = new int[rows];
         bindings.setOutput(trunk, true, false);
         bindings.setOutput(context, true, true);
     }
@@ -134,31 +142,55 @@ final class MtpDrafter implements AutoCloseable {
 
     /** Forgets the last batch, whose hidden states the trunk is about to overwrite. */
     void beforeBatch() {
-        mirrored.clear();
+        lastRows = 0;
     }
 
-    /** Adds the rows that the trunk has just computed to the block's KV cache. */
+    /** Queues the rows that the trunk has just computed for the block's KV cache. */
     void afterBatch(BatchInput rows) {
+        if (!rows.mtpRequested()) {
+            for (int row = 0; row < rows.count(); row++) {
+                rows.forEachSequence(row, sequence -> truncate(sequence, 0));
+            }
+            return;
+        }
+        if (queued.count() + rows.count() > queued.capacity()) {
+            flush();
+        }
         MemorySegment states = active ? hiddenStates(trunk, rows.count()) : null;
         if (states == null) {
             return;
         }
         for (int i = 0; i < rows.count(); i++) {
             int position = rows.position[i];
-            int row = mirrored.add(known(rows.token[i]), position, rows.sequence[i], false);
-            mirrored.sharedWith[row] = rows.sharedWith[i];
-            live[row] = true;
-            history.read(rows.sequence[i], position - 1, mirrored.hiddenOf(row));
-            MemorySegment state = states.asSlice(row * rowBytes, rowBytes);
+            int row = queued.add(known(rows.token[i]), position, rows.sequence[i], false);
+            queued.sharedWith[row] = rows.sharedWith[i];
+            lastSequences[i] = rows.sequence[i];
+            lastPositions[i] = position;
+            history.read(rows.sequence[i], position - 1, queued.hiddenOf(row));
+            MemorySegment state = states.asSlice(i * rowBytes, rowBytes);
             rows.forEachSequence(i, sequence -> history.put(sequence, position, state));
         }
-        if (decode(mirrored) != 0) {
+        lastRows = rows.count();
+    }
+
+    private void flush() {
+        if (active && queued.count() > 0 && decode(queued) != 0) {
             // llama.cpp rejects a gap in a sequence, which a branch of an incomplete one may have.
-            for (int row = 0; row < rows.count(); row++) {
-                rows.forEachSequence(row, sequence -> abi.truncate(context, sequence, 0));
+            for (int row = 0; row < queued.count(); row++) {
+                queued.forEachSequence(row, sequence -> abi.truncate(context, sequence, 0));
             }
-            succeeded(decode(mirrored));
+            succeeded(decode(queued));
         }
+        queued.clear();
+    }
+
+    private boolean isQueued(int sequence) {
+        for (int row = 0; row < queued.count(); row++) {
+            if (queued.sequence[row] == sequence || queued.sharedWith[row] != 0) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Replaces an id outside the vocabulary, such as the placeholder of an image row. */
@@ -168,19 +200,23 @@ final class MtpDrafter implements AutoCloseable {
 
     /** See {@link coop.sahkar.worker.stage.Stage#predict}. */
     MtpDrafts predict(int row, int token, int count) {
-        if (!active || row < 0 || row >= mirrored.count() || !live[row] || count < 1) {
+        flush();
+        if (!active || row < 0 || row >= lastRows || lastSequences[row] == DROPPED || count < 1) {
             return MtpDrafts.NONE;
         }
-        int first = mirrored.position[row] + 1;
+        int sequence = lastSequences[row];
+        int first = lastPositions[row] + 1;
         MemorySegment states = hiddenStates(trunk, row + 1);
         MemorySegment state = states == null ? null : states.asSlice(row * rowBytes);
         List<Integer> tokens = new ArrayList<>();
         List<Integer> percents = new ArrayList<>();
-        abi.copy(context, mirrored.sequence[row], scratch, 0, first);
+        // Drafting in the sequence itself saves sharing its whole prefix with another.
+        abi.copy(context, sequence, scratch, first, -1);
+        abi.truncate(context, sequence, first);
         while (state != null && tokens.size() < Math.min(count, Limits.MAX_DRAFTS)) {
             int input = tokens.isEmpty() ? known(token) : tokens.getLast();
             draft.clear();
-            draft.hiddenOf(draft.add(input, first + tokens.size(), scratch, true)).copyFrom(state);
+            draft.hiddenOf(draft.add(input, first + tokens.size(), sequence, true)).copyFrom(state);
             if (!succeeded(decode(draft))) {
                 break;
             }
@@ -190,6 +226,8 @@ final class MtpDrafter implements AutoCloseable {
             percents.add(percent(logits, tokens.getLast()));
             state = hiddenStates(context, 1);
         }
+        abi.truncate(context, sequence, first);
+        abi.copyAll(context, scratch, sequence);
         abi.truncate(context, scratch, 0);
         return active ? new MtpDrafts(tokens, percents) : MtpDrafts.NONE;
     }
@@ -222,21 +260,28 @@ final class MtpDrafter implements AutoCloseable {
 
     /** Removes a sequence's positions from {@code length} on. */
     void truncate(int sequence, int length) {
+        if (isQueued(sequence)) {
+            flush();
+        }
         abi.truncate(context, sequence, length);
         history.truncate(sequence, length);
-        for (int row = 0; row < mirrored.count(); row++) {
-            live[row] &= mirrored.sequence[row] != sequence || mirrored.position[row] < length;
+        for (int row = 0; row < lastRows; row++) {
+            if (lastSequences[row] == sequence && lastPositions[row] >= length) {
+                lastSequences[row] = DROPPED;
+            }
         }
     }
 
     /** Gives {@code to}, which holds {@code shared} positions, the later ones up to {@code end}. */
     void branch(int from, int to, int shared, int end) {
+        flush();
         abi.copy(context, from, to, shared, end);
         history.copy(from, end, history, to);
     }
 
     /** The size of the part that {@link #save} adds. */
     long savedBytes(int sequence) {
+        flush();
         return active ? calls.stateBytes(context, sequence) : 0;
     }
 
@@ -265,7 +310,7 @@ final class MtpDrafter implements AutoCloseable {
     }
 
     private int decode(BatchInput rows) {
-        return abi.decode(calls, context, batch.fillWithHiddenStates(rows));
+        return model.decode(context, batch.fillWithHiddenStates(rows));
     }
 
     private boolean succeeded(int code) {

@@ -2,17 +2,26 @@ package coop.sahkar.worker.llama;
 
 import coop.sahkar.worker.stage.BatchInput;
 import java.lang.foreign.MemorySegment;
+import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Provides limited rollback for the sequences of a hybrid model. llama.cpp cannot truncate a
  * recurrent state, but it copies a state shared by two sequences on write. So each sequence gets
- * two checkpoint sequences: one at the start of its last decode step, for route repair, and one at
- * the start of its last prompt chunk. The latter is near the end of the prompt, where the next chat
- * turn resumes if the template drops reasoning. With {@link StateSnapshots}, the checkpoints are
- * copies in host memory instead.
+ * two checkpoint sequences: one among its last decode steps, for route repair, and one at the start
+ * of its last prompt chunk. The latter is near the end of the prompt, where the next chat turn
+ * resumes if the template drops reasoning. With {@link StateSnapshots}, the checkpoints are copies
+ * in host memory instead.
+ *
+ * <p>A checkpoint shares every KV cell of its sequence and forces llama.cpp to build a new graph,
+ * so decode steps take one only once per {@link #INTERVAL}. The intervals start at the same
+ * positions in all stages, so that a repair rolls each of them back equally far.
  */
 final class RecurrentCheckpoints {
+    /** The positions between the checkpoints of decode steps. */
+    static final int INTERVAL = 64;
+
+    private static final int NO_INTERVAL = -1;
     private static final int ROW = 1;
     private static final int CHUNK = 2;
 
@@ -24,6 +33,9 @@ final class RecurrentCheckpoints {
     /** Positions held by each checkpoint, indexed by llama.cpp sequence id. */
     private final int[] checkpointLengths;
 
+    /** For each sequence, the interval in which its decode steps need no further checkpoint. */
+    private final int[] coveredIntervals;
+
     RecurrentCheckpoints(
             LlamaAbi abi,
             MemorySegment context,
@@ -34,6 +46,8 @@ final class RecurrentCheckpoints {
         this.context = context;
         this.sequences = sequences;
         this.checkpointLengths = new int[totalSequences(sequences)];
+        this.coveredIntervals = new int[sequences];
+        Arrays.fill(coveredIntervals, NO_INTERVAL);
     }
 
     /** The number of llama.cpp sequences needed, including checkpoints. */
@@ -48,6 +62,9 @@ final class RecurrentCheckpoints {
         for (int row = 0; row < (oneSequence ? 1 : rows.count()); row++) {
             int sequence = rows.sequence[row];
             int length = lengths[sequence];
+            if (!chunk && coveredIntervals[sequence] == length / INTERVAL) {
+                continue;
+            }
             discard(sequence, ROW);
             if (chunk) {
                 discard(sequence, CHUNK);
@@ -60,7 +77,13 @@ final class RecurrentCheckpoints {
                 checkpointLengths[checkpoint] =
                         snapshots == null || snapshots.save(checkpoint, sequence) ? length : 0;
             }
+            coveredIntervals[sequence] = chunk ? NO_INTERVAL : length / INTERVAL;
         }
+    }
+
+    /** Spares a copy of a sequence its first checkpoint; drafts are never rolled back. */
+    void onCopied(int sequence, int length) {
+        coveredIntervals[sequence] = length / INTERVAL;
     }
 
     /**
@@ -108,6 +131,7 @@ final class RecurrentCheckpoints {
 
     /** Discards the checkpoints with more than this many positions. */
     void discardAfter(int sequence, int position) {
+        coveredIntervals[sequence] = NO_INTERVAL;
         for (int kind = ROW; kind <= CHUNK; kind++) {
             if (checkpointLengths[checkpointId(sequence, kind)] > position) {
                 discard(sequence, kind);
@@ -116,7 +140,7 @@ final class RecurrentCheckpoints {
     }
 
     private void discard(int sequence, int kind) {
-        if (snapshots == null) {
+        if (snapshots == null && checkpointLengths[checkpointId(sequence, kind)] > 0) {
             abi.truncate(context, checkpointId(sequence, kind), 0);
         }
         checkpointLengths[checkpointId(sequence, kind)] = 0;

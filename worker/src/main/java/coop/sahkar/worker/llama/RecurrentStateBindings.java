@@ -8,7 +8,10 @@ import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 import org.jspecify.annotations.Nullable;
 
-/** Bindings that save and restore a sequence's recurrent state without its KV cache. */
+/**
+ * Bindings that save and restore a sequence's recurrent state or sliding window, without the rest
+ * of its KV cache.
+ */
 final class RecurrentStateBindings {
     /** {@code LLAMA_STATE_SEQ_FLAGS_PARTIAL_ONLY}. */
     private static final int PARTIAL_ONLY = 1;

@@ -14,6 +14,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class BatchInput {
 
+    /** The most rows of a batch that need logits, for each of which a GPU reserves up to 1 MiB. */
+    public static final int MAX_LOGIT_ROWS = 128;
+
     public final int[] token;
     public final int[] position;
     public final int[] sequence;
@@ -32,6 +35,8 @@ public final class BatchInput {
 
     private final int width;
     private int count;
+    private int logitRows;
+    private boolean mtpRequested;
     private boolean embeddingsRequested;
     private boolean decodeStep;
     private @Nullable ImageSpan image;
@@ -57,6 +62,8 @@ public final class BatchInput {
 
     public void clear() {
         count = 0;
+        logitRows = 0;
+        mtpRequested = false;
         embeddingsRequested = false;
         decodeStep = false;
         image = null;
@@ -111,6 +118,20 @@ public final class BatchInput {
         return embeddingsRequested;
     }
 
+    /** Notes that a session of this batch may call {@link Stage#predict}, now or later. */
+    public void requestMtp() {
+        mtpRequested = true;
+    }
+
+    public boolean mtpRequested() {
+        return mtpRequested;
+    }
+
+    /** True if this many more rows may request logits. */
+    public boolean hasLogitRoom(int rows) {
+        return Math.min(logitRows + rows, capacity()) <= MAX_LOGIT_ROWS;
+    }
+
     /** Appends a row and returns its index. The caller writes its hidden state, if any. */
     public int add(int token, int position, int sequence, boolean wantLogits) {
         int row = count++;
@@ -119,6 +140,7 @@ public final class BatchInput {
         this.sequence[row] = sequence;
         this.sharedWith[row] = 0;
         this.wantLogits[row] = wantLogits;
+        logitRows += wantLogits ? 1 : 0;
         return row;
     }
 

@@ -9,7 +9,8 @@ import java.util.List;
  * @param tokens the number of prompt tokens and committed tokens; 0 from older heads
  * @param cacheMillis how long a stage may cache the session if it preempts it
  * @param background whether its rows wait for those of interactive sessions
- * @param checkpoints the lengths at which a hybrid model saves its recurrent state, ascending
+ * @param checkpoints the lengths at which stages save a recurrent state or a sliding window,
+ *     ascending
  * @param images the prompt's image rows
  * @param wantsMtp whether the head can use the drafts of the tail's multi-token prediction block
  * @param standby whether the stage only prepares to replace a leaving one: it computes and logs

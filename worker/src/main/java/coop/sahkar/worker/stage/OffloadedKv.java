@@ -9,6 +9,11 @@ public interface OffloadedKv extends AutoCloseable {
     /** Returns the number of positions, starting at position 0. */
     int positions();
 
+    /** See {@link Stage#minRollback}. */
+    default int minRollback() {
+        return 0;
+    }
+
     /** Returns how many positions {@link Stage#restore} loads if {@code wanted} are needed. */
     default int positionsToRestore(int wanted) {
         return positions();

@@ -21,6 +21,23 @@ public interface Stage extends AutoCloseable {
         return false;
     }
 
+    /**
+     * True if the stage cannot always roll back to an early position without a {@link #checkpoint}.
+     */
+    default boolean needsCheckpoints() {
+        return recurrent();
+    }
+
+    /**
+     * Returns the smallest length, other than 0, to which a stage with a sliding window can now
+     * truncate a sequence. Its last {@link
+     * coop.sahkar.proto.memory.WindowProfile#ROLLBACK_POSITIONS} computed positions can always be
+     * removed.
+     */
+    default int minRollback(int sequence) {
+        return 0;
+    }
+
     /** False if all rows of a batch must belong to one sequence. */
     default boolean mixesSequences() {
         return true;
@@ -71,8 +88,8 @@ public interface Stage extends AutoCloseable {
     /**
      * Removes all positions of {@code sequence} from {@code position} on.
      *
-     * @return the remaining length; a {@link #recurrent} stage may also have to remove some or all
-     *     earlier positions, and any stage the rest of an image ({@link
+     * @return the remaining length; a stage that {@link #needsCheckpoints} may also have to remove
+     *     some or all earlier positions, and any stage the rest of an image ({@link
      *     ImageSpans#separablePrefix})
      */
     int truncate(int sequence, int position);
@@ -88,8 +105,8 @@ public interface Stage extends AutoCloseable {
     }
 
     /**
-     * Copies the recurrent state of a sequence to separate memory, so that the sequence, or a copy
-     * of it, can later be truncated to its current length.
+     * Copies the recurrent state or the sliding window of a sequence to separate memory, so that
+     * the sequence, or a copy of it, can later be truncated to its current length.
      *
      * @return null if the stage has no such state, or it exceeds {@code maxBytes}
      */
@@ -97,11 +114,16 @@ public interface Stage extends AutoCloseable {
         return null;
     }
 
+    /** Like {@link #checkpoint(int, long)}, but writes the state to disk. */
+    default @Nullable OffloadedKv checkpoint(int sequence, KvDisk disk) {
+        return null;
+    }
+
     /**
      * Makes {@code to}, which must be empty, share the first {@code end} positions of {@code from}.
      *
-     * @return false if that would split a {@link #recurrent} state or an image; {@code to} is then
-     *     still empty
+     * @return false if that would split a {@link #recurrent} state or an image, or {@code end} is
+     *     below {@link #minRollback}; {@code to} is then still empty
      */
     boolean copyPrefix(int from, int to, int end);
 

@@ -83,6 +83,34 @@ class KvRollbackTest {
         }
     }
 
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("hybrids")
+    void aHybridsDecodeStepsRollBackToTheStartOfTheirInterval(
+            LlamaLibrary library, Architecture architecture) throws Exception {
+        int interval = RecurrentCheckpoints.INTERVAL;
+        int length = interval + 9;
+        try (Arena arena = Arena.ofConfined();
+                LlamaModel model = load(library, architecture);
+                LlamaStage stage = open(model)) {
+            BatchInput rows = new BatchInput(arena, POSITIONS, model.width());
+            float[] expected = feed(stage, rows, 0, 0, interval - 4);
+            for (int position = interval - 4; position < length; position++) {
+                expected = feed(stage, rows, 0, position, position + 1);
+            }
+
+            assertThat(stage.truncate(0, length - 1)).isEqualTo(interval);
+            assertThat(feed(stage, rows, 0, interval, length))
+                    .containsExactly(expected, within(0.02f));
+            assertThat(stage.truncate(0, length - 1)).as("a second repair").isEqualTo(interval);
+        }
+    }
+
+    static Stream<Arguments> hybrids() {
+        Set<Architecture> kinds =
+                Set.of(Architecture.QWEN35, Architecture.LFM2, Architecture.DEEPSEEK4);
+        return architectures().filter(one -> kinds.contains((Architecture) one.get()[1]));
+    }
+
     /** One model with each kind of KV cache that is saved in parts; the campaign takes all. */
     static Stream<Arguments> longSequences() {
         Set<String> kinds = Set.of("llama", "gpt-oss", "deepseek2", "glm-dsa", "qwen3vl");

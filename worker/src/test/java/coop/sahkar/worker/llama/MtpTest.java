@@ -198,6 +198,40 @@ class MtpTest {
     }
 
     @Test
+    void rowsThatWereQueuedGiveTheSameDrafts() throws Exception {
+        Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
+        int length = MAX_ROWS + PROMPT;
+        chain.feed(0, 0, PROMPT);
+        MtpDrafts expected = chain.feed(0, PROMPT, length);
+
+        for (int position = 0; position < length; position++) {
+            chain.fill(1, position, position + 1);
+            chain.compute();
+        }
+
+        assertClose(chain.predict(0), expected, "after decode steps without a prediction");
+    }
+
+    @Test
+    void aSessionThatWantsNoDraftsLeavesTheBlockEmpty() throws Exception {
+        Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
+        long[] bytes = new long[2];
+        for (int sequence = 0; sequence < 2; sequence++) {
+            chain.fill(sequence, 0, PROMPT);
+            if (sequence == 1) {
+                chain.rows.requestMtp();
+            }
+            chain.tail().compute(chain.rows);
+            assertThat(chain.predict(PROMPT - 1).tokens()).hasSize(sequence * DRAFTS);
+            try (OffloadedKv kv =
+                    Objects.requireNonNull(chain.tail().offload(sequence, Long.MAX_VALUE))) {
+                bytes[sequence] = kv.memoryBytes();
+            }
+        }
+        assertThat(bytes[0]).isLessThan(bytes[1]);
+    }
+
+    @Test
     void aFullKvCacheStillHasRoomForDrafts() throws Exception {
         Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
         for (int length = 0; length < chain.tail().shape().kvCells(); length += MAX_ROWS) {
@@ -331,6 +365,7 @@ class MtpTest {
         }
 
         void compute() throws StageException {
+            rows.requestMtp();
             for (LlamaStage stage : stages) {
                 stage.compute(rows);
                 if (!stage.shape().isTail()) {

@@ -230,6 +230,7 @@ class ResidentMemoryTest {
                 for (int position = 0; position < options.maxRows(); position++) {
                     rows.add(TestModels.token(position), position, 0, true);
                 }
+                rows.requestMtp();
                 stage.compute(rows);
                 stage.predict(options.maxRows() - 1, 0, 1);
             }

@@ -144,7 +144,9 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
                                 false,
                                 ProjectorProfile.NONE,
                                 shape.scoreFloats(),
-                                mtp);
+                                mtp,
+                                SlidingWindows.of(
+                                        metadata, new LayerBytes(shape.kvBytesPerPosition())));
         ShardBuffers buffers =
                 ShardBuffers.of(shape.width(), vocabulary, attentionHeads(metadata, shape.id()));
         return new ModelSizes(

@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine.batch;
 import static coop.sahkar.worker.head.AttentionTiles.ATTENTION_ROWS;
 import static coop.sahkar.worker.head.AttentionTiles.SHORT_CONTEXT;
 
+import coop.sahkar.proto.Limits;
 import coop.sahkar.worker.engine.session.BatchSlice;
 import coop.sahkar.worker.engine.session.DraftSlice;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -33,6 +34,9 @@ public final class BatchScheduler {
 
     /** With fewer rows, llama.cpp computes weights in RAM on the CPU instead of uploading them. */
     private static final int MIN_UPLOAD_ROWS = 32;
+
+    /** The most rows with logits at the end of a prompt: its last token and drafts. */
+    private static final int STEP_ROWS = 1 + Limits.MAX_DRAFTS;
 
     private final StageShape shape;
     private final BatchPolicy policy;
@@ -208,7 +212,9 @@ public final class BatchScheduler {
         while (queue.hasNext() && rows.count() < maxRows && (mixesSequences || slices.isEmpty())) {
             StageSession session = queue.next();
             int waitingRows = session.waitingRows();
-            if (session.isDecoding() && rows.count() + waitingRows <= shape.maxRows()) {
+            if (session.isDecoding()
+                    && rows.count() + waitingRows <= shape.maxRows()
+                    && rows.hasLogitRoom(waitingRows + (prefillPending ? STEP_ROWS : 0))) {
                 slices.add(session.fill(rows, shape.width(), waitingRows, false));
                 queue.remove();
             }
@@ -241,6 +247,7 @@ public final class BatchScheduler {
         int remaining = capacity;
         for (StageSession session : queue) {
             if (remaining <= 0
+                    || !rows.hasLogitRoom(STEP_ROWS)
                     || capacity - remaining >= enough
                     || hasLongContext(session) != longContext
                     || rows.image() != null

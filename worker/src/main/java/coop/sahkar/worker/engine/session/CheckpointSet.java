@@ -9,7 +9,7 @@ import java.util.TreeMap;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
-/** The saved recurrent states of one session of a hybrid model, by length. */
+/** The saved recurrent states or sliding windows of one session, by length. */
 final class CheckpointSet {
     private final TreeMap<Integer, OffloadedKv> byLength = new TreeMap<>();
 

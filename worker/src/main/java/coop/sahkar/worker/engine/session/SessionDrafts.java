@@ -293,9 +293,13 @@ public final class SessionDrafts {
      */
     public @Nullable DraftSlice fill(BatchInput rows, @Nullable BatchSlice trunk) {
         int first = rows.count();
+        if (session.profile().wantsMtp()) {
+            rows.requestMtp();
+        }
         tree.beginBatch(trunk == null ? 0 : trunk.row(), trunk == null ? 0 : trunk.count());
         while (!waiting.isEmpty()
                 && rows.count() < rows.capacity()
+                && rows.hasLogitRoom(1)
                 && rows.count() - first < Limits.MAX_DRAFT_FRAME_ROWS) {
             Node<Row> node = waiting.iterator().next();
             waiting.remove(node);

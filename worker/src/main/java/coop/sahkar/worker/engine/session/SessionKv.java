@@ -78,15 +78,18 @@ public final class SessionKv {
     }
 
     /**
-     * Saves the recurrent state at the current length, at the cost of earlier checkpoints if they
-     * would together exceed {@code maxBytes}.
+     * Saves the recurrent state or the sliding window at the current length. If the checkpoints
+     * would together exceed {@code maxBytes}, it goes to the disk, or else displaces earlier ones.
      */
-    void checkpoint(long maxBytes) {
+    void checkpoint(long maxBytes, @Nullable KvDisk disk) {
         if (checkpoints.size() >= GenerationProfile.MAX_CHECKPOINTS) {
             checkpoints.removeLeastUseful();
         }
         OffloadedKv state = stage.checkpoint(sequence, maxBytes - checkpoints.memoryBytes());
-        while (state == null && checkpoints.removeLeastUseful()) {
+        if (state == null && disk != null) {
+            state = stage.checkpoint(sequence, disk);
+        }
+        while (state == null && checkpoints.memoryBytes() > 0 && checkpoints.removeLeastUseful()) {
             state = stage.checkpoint(sequence, maxBytes - checkpoints.memoryBytes());
         }
         if (state != null) {
@@ -98,19 +101,23 @@ public final class SessionKv {
      * Returns the longest prefix within {@code limit} that can be split off {@code held} positions.
      */
     int separablePrefix(int limit, int held) {
-        if (limit >= held || !stage.recurrent()) {
+        if (limit >= held || (!stage.recurrent() && limit >= minRollback())) {
             return Math.min(limit, held);
         }
         OffloadedKv checkpoint = checkpoints.floor(limit);
         return checkpoint == null ? 0 : checkpoint.positions();
     }
 
+    private int minRollback() {
+        return offloaded == null ? stage.minRollback(sequence) : offloaded.minRollback();
+    }
+
     /**
-     * True if offloading loses nothing. Only the stage can roll back a recurrent state that has no
-     * checkpoint.
+     * True if offloading loses nothing. Only the stage can roll back a recurrent state or a sliding
+     * window that has no checkpoint.
      */
     boolean canOffloadWithoutLoss() {
-        return !stage.recurrent() || checkpoints.size() > 0;
+        return !stage.needsCheckpoints() || checkpoints.size() > 0;
     }
 
     /**
@@ -182,10 +189,10 @@ public final class SessionKv {
      * @return false if they do not fit, or the stage cannot separate them from the rest
      */
     boolean copyPrefix(SessionKv other, int held, int positions) {
+        boolean needsAll = stage.recurrent() || positions < other.minRollback();
         boolean copied =
                 other.offloaded == null
-                        ? stage.copyPrefix(
-                                other.sequence, sequence, stage.recurrent() ? held : positions)
+                        ? stage.copyPrefix(other.sequence, sequence, needsAll ? held : positions)
                         : stage.restore(other.offloaded, sequence, positions);
         if (!copied || !truncateOrClear(positions, other.checkpoints)) {
             return false;

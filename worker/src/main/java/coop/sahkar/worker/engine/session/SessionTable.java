@@ -199,7 +199,10 @@ public final class SessionTable {
                 * Math.max(1, session.ticket().kv().runningSessions());
     }
 
-    /** Saves a hybrid model's state if the head asked for a checkpoint at the current length. */
+    /**
+     * Saves a recurrent state or a sliding window if the head asked for a checkpoint at the current
+     * length.
+     */
     public void checkpointIfDue(StageSession session) {
         if (session.profile().checkpoints().contains(session.held())) {
             checkpoint(session);
@@ -209,7 +212,10 @@ public final class SessionTable {
     /** Checkpoints share the prefix cache's memory, and those of running sessions come first. */
     private void checkpoint(StageSession session) {
         long others = runningBytes() - session.kv().memoryBytes();
-        session.kv().checkpoint(prefixCache.maxBytes() - others);
+        session.kv()
+                .checkpoint(
+                        prefixCache.maxBytes() - others,
+                        disk != null && disk.isEnabled() ? disk : null);
         trimCache();
     }
 

@@ -752,6 +752,9 @@ public final class StageSession {
             int position = frame.firstPosition() + from + i;
             rows.add(frame.tokens()[from + i], position, kv.sequence(), i >= count - logitRows);
         }
+        if (profile().wantsMtp()) {
+            rows.requestMtp();
+        }
         if (draftTree.hasSpeculated()) {
             rows.markDecodeStep();
         }

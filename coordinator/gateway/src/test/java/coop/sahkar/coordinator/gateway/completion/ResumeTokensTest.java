@@ -76,6 +76,7 @@ class ResumeTokensTest {
                         EnumSet.of(
                                 Capability.SEVERAL_STAGES,
                                 Capability.FLASH_ATTENTION,
+                                Capability.PLANNED_SESSIONS,
                                 Capability.GROWING_RESERVATIONS,
                                 Capability.ENCODERS,
                                 Capability.V09_MODELS,

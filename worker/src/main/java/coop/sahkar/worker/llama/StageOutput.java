@@ -1,0 +1,63 @@
+package coop.sahkar.worker.llama;
+
+import coop.sahkar.model.gguf.Architecture;
+import java.util.EnumSet;
+import java.util.Set;
+
+/**
+ * What llama.cpp is asked to output. Its last layer computes only the rows that are outputs, and a
+ * stage before the tail needs all rows, but no logits.
+ */
+enum StageOutput {
+    /** The logits of the rows that are sampled. */
+    LOGITS,
+
+    /**
+     * No row is an output. The switch for multi-token prediction keeps all rows in the last layer,
+     * in the architectures that have it.
+     */
+    NO_ROWS,
+
+    /**
+     * Pooled embeddings, which have no output head. llama.cpp builds a new graph for each batch.
+     */
+    POOLED,
+
+    /**
+     * Logits for all rows, which nothing reads. A middle shard's vocabulary is a tiny placeholder.
+     */
+    UNUSED_LOGITS;
+
+    /** llama.cpp reserves GPU memory for the host's output matrix from this many outputs on. */
+    private static final int OFFLOADED_OUTPUTS = 32;
+
+    private static final Set<Architecture> KEEP_ALL_ROWS =
+            EnumSet.of(
+                    Architecture.QWEN35,
+                    Architecture.QWEN35MOE,
+                    Architecture.QWEN3NEXT,
+                    Architecture.NEMOTRON_H,
+                    Architecture.NEMOTRON_H_MOE,
+                    Architecture.GEMMA4,
+                    Architecture.GPT_OSS,
+                    Architecture.GLM4MOE,
+                    Architecture.DEEPSEEK2);
+
+    /**
+     * Chooses the output of a stage that is not the tail.
+     *
+     * @param sequences the context's sequences, each of which reserves an output
+     */
+    static StageOutput beforeTail(LlamaModel model, boolean head, int sequences) {
+        boolean canPool = !model.isHybrid(); // llama.cpp would compute each sequence separately
+        boolean reservesMatrix = head && model.usesGpu() && sequences >= OFFLOADED_OUTPUTS;
+        if (model.library().hasMtp()
+                && Architecture.ofId(model.architectureId())
+                        .filter(KEEP_ALL_ROWS::contains)
+                        .isPresent()
+                && !(reservesMatrix && canPool)) {
+            return NO_ROWS;
+        }
+        return head && canPool ? POOLED : UNUSED_LOGITS;
+    }
+}
