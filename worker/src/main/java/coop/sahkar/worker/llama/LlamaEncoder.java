@@ -173,7 +173,7 @@ public final class LlamaEncoder implements Encoder {
     }
 
     private void decode() throws StageException {
-        int code = calls.decode(context, batch.fill(rows));
+        int code = model.decode(context, batch.fill(rows));
         if (code != 0 && model.usesGpu()) {
             model.library().markGpuFailed();
             throw new StageLostException("the GPU failed to encode a batch (code " + code + ")");

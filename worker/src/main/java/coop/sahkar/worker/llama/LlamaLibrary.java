@@ -227,6 +227,7 @@ public final class LlamaLibrary {
 
     private static LlamaLibrary load(Path origin, List<Path> files, boolean backends)
             throws StageException {
+        ComputeThreads.configureOpenMp();
         try {
             SymbolLookup lookup =
                     files.stream()

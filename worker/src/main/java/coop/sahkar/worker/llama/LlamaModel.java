@@ -18,7 +18,9 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Function;
+import java.util.function.IntSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The weights of one shard, in native memory and never on the Java heap. Several stages may share a
@@ -40,6 +42,7 @@ public final class LlamaModel implements AutoCloseable {
     private final MemorySegment handle;
     private final LlamaVocabulary vocabulary;
     private int openStages;
+    private volatile @Nullable ComputeThreads threads;
 
     private LlamaModel(
             LlamaLibrary library, Path file, WeightPlacement placement, boolean mtpLoaded, MemorySegment raw) {
@@ -96,7 +99,10 @@ public final class LlamaModel implements AutoCloseable {
             throws StageException {
         checkFile(file);
         if (placement.shares().stream().anyMatch(share -> share.card().isMetal())) {
-            KvRowLists.disable();
+            // For its lists of KV rows, Metal reserves a copy of a layer's whole cache per
+            // sequence.
+            // Without them, attention masks the used part of the cache, as it does on Vulkan.
+            NativeEnvironment.setDefault("LLAMA_KV_ROWS_DISABLE", "1");
         }
         boolean loadMtp = mtp && library.hasMtp();
         MemorySegment raw;
@@ -310,7 +316,18 @@ return usesGpu() && placement.hostExpertLayers() > 0;
 
     /** Computes a batch in one of this model's contexts, and returns llama.cpp's result code. */
     int decode(MemorySegment context, MemorySegment batch) {
-        return library.abi().decode(library.contexts(), context, batch);
+        IntSupplier decode = () -> library.abi().decode(library.contexts(), context, batch);
+        ComputeThreads pool = threads;
+        return pool == null ? decode.getAsInt() : pool.compute(context, decode);
+    }
+
+    /**
+     * Makes all stages of this model compute on a pool. Without one, each batch starts its own
+     * threads. Call at most once.
+     */
+    public synchronized void computeOn(ComputeThreads pool) {
+        pool.retain();
+        threads = pool;
     }
 
     /** Opens a context; it counts as open until {@link #onContextClosed}. */
@@ -375,5 +392,6 @@ return usesGpu() && placement.hostExpertLayers() > 0;
         MemorySegment raw = MemorySegment.ofAddress(handle.address());
         arena.close();
         library.models().free(raw);
+        Optional.ofNullable(threads).ifPresent(ComputeThreads::release);
     }
 }

@@ -9,6 +9,8 @@ import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import oshi.SystemInfo;
 import oshi.hardware.CentralProcessor.PhysicalProcessor;
@@ -33,7 +35,12 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
             "run 'sudo usermod -aG render $USER', and restart the machine";
 
     private static final Path MEMINFO = Path.of("/proc/meminfo");
-    private static final Path CPUINFO = Path.of("/proc/cpuinfo");
+
+    private static final Pattern CPU_RANGE = Pattern.compile("([0-9]{1,5})(?:-([0-9]{1,5}))?");
+
+    /** A core with less than this share of the fastest one's capacity is an efficiency core. */
+    private static final double MIN_CAPACITY_SHARE = 0.7;
+
     private static final double LENT_SHARE_OF_AVAILABLE = 0.7;
     private static final double LENT_SHARE_OF_MEMORY = 0.6;
 
@@ -61,7 +68,7 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
                 new Machine(
                         memory,
                         Math.min(memory, available),
-                        countPhysicalCores(Cgroups.readLines(CPUINFO), processors)),
+                        countLinuxCores(Path.of("/"), processors)),
                 Path.of("/"));
     }
 
@@ -101,6 +108,42 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
             }
         }
         return fallback;
+    }
+
+    /** Counts the performance cores, which Intel's hybrid processors list, and ARM's rate. */
+    static int countLinuxCores(Path root, int processors) {
+        int cores =
+                countPhysicalCores(
+                        Cgroups.readLines(root.resolve("proc/cpuinfo")), Integer.MAX_VALUE);
+        // An efficiency core has one hardware thread.
+        int efficient =
+                Cgroups.readLines(root.resolve("sys/devices/cpu_atom/cpus")).stream()
+                        .flatMap(line -> CPU_RANGE.matcher(line).results())
+                        .mapToInt(range ->
+                                range.group(2) == null
+                                        ? 1
+                                        : Integer.parseInt(range.group(2))
+                                                - Integer.parseInt(range.group(1))
+                                                + 1)
+                        .sum();
+        List<Integer> capacities =
+                IntStream.range(0, processors)
+                        .mapToObj(cpu ->
+                                root.resolve("sys/devices/system/cpu/cpu" + cpu + "/cpu_capacity"))
+                        .flatMap(file -> Cgroups.readLines(file).stream())
+                        .filter(line -> line.matches("[0-9]{1,9}"))
+                        .map(Integer::valueOf)
+                        .toList();
+        int max = capacities.stream().max(Integer::compare).orElse(0);
+        int slow =
+                (int)
+                        capacities.stream()
+                                .filter(capacity -> capacity < MIN_CAPACITY_SHARE * max)
+                                .count();
+        return Math.clamp(
+                efficient > 0 ? cores - efficient : Math.min(cores, processors - slow),
+                1,
+                processors);
     }
 
     /**

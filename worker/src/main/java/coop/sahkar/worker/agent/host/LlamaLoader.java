@@ -4,10 +4,12 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.ProjectorProfile;
+import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.host.GpuAllocator.Request;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.engine.StageWarmup;
 import coop.sahkar.worker.llama.ComputeBuffers;
+import coop.sahkar.worker.llama.ComputeThreads;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -15,6 +17,7 @@ import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaProjector;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
@@ -25,6 +28,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -47,6 +51,9 @@ public final class LlamaLoader implements StageLoader {
 
     private final LlamaLibrary library;
     private final GpuAllocator gpus;
+
+    /** By whether their models compute on the CPU; those on a GPU alone need not wait for them. */
+    private final Map<Boolean, ComputeThreads> pools = new ConcurrentHashMap<>();
 
     public LlamaLoader(LlamaLibrary library, GpuAllocator gpus) {
         this.library = library;
@@ -212,12 +219,22 @@ public final class LlamaLoader implements StageLoader {
             boolean mtp = request.model().hasMtp(request.span());
             LlamaModel model = LlamaModel.load(library, request.file(), allocation.weights(), mtp);
             undo.push(model::close);
+            model.computeOn(poolFor(request, allocation.weights()));
             T opened = opener.open(model, allocation);
             undo.clear();
             return opened;
         } finally {
             undo.forEach(Runnable::run);
         }
+    }
+
+    private ComputeThreads poolFor(Request request, WeightPlacement weights) {
+        int threads = request.options().threads();
+        return pools.computeIfAbsent(
+                weights.gpuLayers() <= request.span().length() || weights.hostExpertLayers() > 0,
+                onCpu ->
+                        new ComputeThreads(
+                                library, threads, onCpu && 2 * threads > Machine.read().cores()));
     }
 
     private Loaded warmUp(

@@ -6,6 +6,7 @@ import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.llama.ComputeThreads;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
@@ -124,6 +125,7 @@ public final class SpeedProbe {
                             StageOptions.KvType.F16);
             try (LlamaModel model = LlamaModel.load(library, file, gpuLayers);
                     LlamaStage stage = model.openUnsplit(options)) {
+                model.computeOn(new ComputeThreads(library, threads, gpuLayers == 0));
                 long speed = decode(stage, Files.size(file));
                 LOG.debug(
                         "decodes {}/s, measured in {} ms",

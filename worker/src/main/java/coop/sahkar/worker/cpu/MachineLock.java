@@ -1,0 +1,133 @@
+package coop.sahkar.worker.cpu;
+
+import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
+import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.WRITE;
+
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.channels.FileLock;
+import java.nio.channels.OverlappingFileLockException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Lets the worker processes of one machine take turns on its cores. It only helps speed: a worker
+ * that cannot get the lock computes without it. One thread at a time may use an instance.
+ *
+ * <p>The operating system releases a file lock when its process dies, but does not queue fairly. So
+ * a worker holds a second byte of the file, the gate, while it waits for the first, which keeps the
+ * last holder from taking another turn before it.
+ */
+public final class MachineLock implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(MachineLock.class);
+
+    /** The holder may be suspended, or in a batch that takes a minute. */
+    private static final Duration MAX_WAIT = Duration.ofSeconds(2);
+
+    private static final int TURN = 0;
+    private static final int GATE = 1;
+
+    private final FileChannel file;
+    private final Duration maxWait;
+
+    /** Waits in the caller's place, because a file lock has no timeout. */
+    private final ExecutorService waiter =
+            Executors.newSingleThreadExecutor(
+                    Thread.ofPlatform().daemon().name("machine-lock").factory());
+
+    private Future<?> waiting = CompletableFuture.completedFuture(null);
+
+    MachineLock(Path path, Duration maxWait) throws IOException {
+        this.file = FileChannel.open(path, CREATE, WRITE, NOFOLLOW_LINKS);
+        this.maxWait = maxWait;
+    }
+
+    /** Opens the lock of this user's workers that run on the same processors; null on failure. */
+    public static @Nullable MachineLock open() {
+        try {
+            int key = (System.getProperty("user.name") + allowedProcessors()).hashCode();
+            String name = "sahkar-cores-%08x.lock".formatted(key);
+            return new MachineLock(Path.of(System.getProperty("java.io.tmpdir"), name), MAX_WAIT);
+        } catch (IOException e) {
+            LOG.debug("cannot take turns with other workers: {}", e.toString());
+            return null;
+        }
+    }
+
+    private static String allowedProcessors() throws IOException {
+        Path status = Path.of("/proc/self/status");
+        if (!Files.exists(status)) {
+            return "";
+        }
+        try (Stream<String> lines = Files.lines(status)) {
+            return lines.filter(line -> line.startsWith("Cpus_allowed:")).findFirst().orElse("");
+        }
+    }
+
+    /** Waits for a turn; null if none came in time, and at once while that wait goes on. */
+    public @Nullable FileLock acquire() {
+        if (!waiting.isDone()) {
+            return null;
+        }
+        try (FileLock gate = file.tryLock(GATE, 1, false)) {
+            FileLock turn = gate == null ? null : file.tryLock(TURN, 1, false);
+            if (turn != null) {
+                return turn;
+            }
+        } catch (IOException | OverlappingFileLockException e) {
+            return null; // no locks in this file system, or another worker in this process
+        }
+        CompletableFuture<@Nullable FileLock> granted = new CompletableFuture<>();
+        waiting = waiter.submit(() -> await(granted));
+        FileLock turn =
+                granted.completeOnTimeout(null, maxWait.toNanos(), TimeUnit.NANOSECONDS).join();
+        if (turn != null) {
+            waiting = CompletableFuture.completedFuture(null);
+        }
+        return turn;
+    }
+
+    private void await(CompletableFuture<@Nullable FileLock> granted) {
+        FileLock turn = null;
+        try (FileLock _ = file.lock(GATE, 1, false)) {
+            turn = file.lock(TURN, 1, false);
+        } catch (IOException | OverlappingFileLockException e) {
+            LOG.debug("cannot wait for a turn: {}", e.toString());
+        }
+        if (!granted.complete(turn)) {
+            release(turn);
+        }
+    }
+
+    /** Ends a turn; does nothing for null. */
+    public static void release(@Nullable FileLock turn) {
+        try {
+            if (turn != null) {
+                turn.release();
+            }
+        } catch (IOException e) {
+            LOG.debug("cannot end a turn: {}", e.toString());
+        }
+    }
+
+    @Override
+    public void close() {
+        waiter.shutdownNow();
+        try {
+            file.close();
+        } catch (IOException e) {
+            LOG.debug("cannot close the lock file: {}", e.toString());
+        }
+    }
+}

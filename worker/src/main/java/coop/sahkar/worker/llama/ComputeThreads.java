@@ -1,0 +1,110 @@
+package coop.sahkar.worker.llama;
+
+import com.sun.management.OperatingSystemMXBean;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.cpu.MachineLock;
+import coop.sahkar.worker.cpu.ThreadTuner;
+import java.lang.foreign.MemorySegment;
+import java.lang.management.ManagementFactory;
+import java.nio.channels.FileLock;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.IntSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One persistent thread pool, on which models compute their batches in turn. It exists while a
+ * model {@linkplain LlamaModel#computeOn uses} it. Thread-safe.
+ */
+public final class ComputeThreads {
+    private final OperatingSystemMXBean system =
+            ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
+    private final ReentrantLock turn = new ReentrantLock(true);
+    private final ThreadPoolBindings calls;
+    private final int threads;
+    private final boolean needsWholeMachine;
+    private final ThreadTuner tuner;
+
+    // Guarded by turn.
+    private int models;
+    private MemorySegment pool = MemorySegment.NULL;
+    private @Nullable MachineLock machineLock;
+
+    /**
+     * Creates the pool's description.
+     *
+     * @param needsWholeMachine whether it also takes turns with the machine's other workers
+     */
+    public ComputeThreads(LlamaLibrary library, int threads, boolean needsWholeMachine) {
+        this.calls = new ThreadPoolBindings(library.symbols());
+        this.threads = threads;
+        this.needsWholeMachine = needsWholeMachine;
+        this.tuner = new ThreadTuner(threads, this::freeProcessors);
+    }
+
+    /**
+     * Limits how long OpenMP's threads spin, to about a third of a millisecond. By default they
+     * keep a core for milliseconds after a batch, which the next stage on this machine needs; and
+     * they hardly spin at all once two Java threads have computed. Call before llama.cpp is loaded.
+     */
+    static void configureOpenMp() {
+        NativeEnvironment.setDefault("OMP_WAIT_POLICY", "active");
+        NativeEnvironment.setDefault("GOMP_SPINCOUNT", "10000");
+    }
+
+    private double freeProcessors() {
+        double others = Math.max(0, system.getCpuLoad() - system.getProcessCpuLoad());
+        return system.getAvailableProcessors() * (1 - others);
+    }
+
+    void retain() {
+        turn.lock();
+        try {
+            if (models == 0) {
+                pool = calls.create(threads);
+                machineLock = needsWholeMachine && threads > 1 ? MachineLock.open() : null;
+            }
+            models++;
+        } finally {
+            turn.unlock();
+        }
+    }
+
+    void release() {
+        turn.lock();
+        try {
+            if (--models == 0) {
+                calls.free(pool);
+                if (machineLock != null) {
+                    machineLock.close();
+                }
+            }
+        } finally {
+            turn.unlock();
+        }
+    }
+
+    /** Waits for a turn, and calls {@code decode} with the pool attached to its context. */
+    int compute(MemorySegment context, IntSupplier decode) {
+        FileLock machineTurn = null;
+        turn.lock();
+        try {
+            int count = tuner.threads(Time.system().nanoTime());
+            // With fewer threads, other workers fit beside this one.
+            machineTurn = machineLock != null && count == threads ? machineLock.acquire() : null;
+            calls.use(context, pool, count);
+            return threads == 1 ? decode.getAsInt() : measure(decode);
+        } finally {
+            MachineLock.release(machineTurn);
+            turn.unlock();
+        }
+    }
+
+    private int measure(IntSupplier decode) {
+        long startCpuNanos = system.getProcessCpuTime();
+        long startNanos = Time.system().nanoTime();
+        int result = decode.getAsInt();
+        long endNanos = Time.system().nanoTime();
+        tuner.onBatch(endNanos - startNanos, system.getProcessCpuTime() - startCpuNanos, endNanos);
+        return result;
+    }
+}
