@@ -18,6 +18,9 @@ final class AbiVersioned extends LlamaAbi {
     /** A value of {@code enum llama_load_mode}. */
     private static final int LOAD_MODE_READ = 0;
 
+    /** A value of {@code enum llama_lazy_mode}. */
+    private static final int LAZY_MODE_ON = 2;
+
     /** An empty, NULL-terminated device list. */
     private static final MemorySegment NO_DEVICES = Arena.global().allocate(ADDRESS);
 
@@ -101,6 +104,11 @@ final class AbiVersioned extends LlamaAbi {
         super.setModelParams(params, placement, arena);
         params.set("tensor_buft_overrides", overrides.of(placement, arena));
         params.set("load_mode", LOAD_MODE_READ);
+        if (placement.shares().stream().anyMatch(share -> share.card().shared())) {
+            // With an integrated GPU, the default would load the tables that are planned as disk
+            // space.
+            params.set("lazy_mode", LAZY_MODE_ON);
+        }
         if (placement.gpuLayers() == 0) {
             params.set("devices", NO_DEVICES);
         } else if (!placement.shares().isEmpty()) {

@@ -45,7 +45,11 @@ public final class LlamaModel implements AutoCloseable {
     private volatile @Nullable ComputeThreads threads;
 
     private LlamaModel(
-            LlamaLibrary library, Path file, WeightPlacement placement, boolean mtpLoaded, MemorySegment raw) {
+            LlamaLibrary library,
+            Path file,
+            WeightPlacement placement,
+            boolean mtpLoaded,
+            MemorySegment raw) {
         this.mtpLoaded = mtpLoaded;
         this.library = library;
         this.file = file;
@@ -300,11 +304,11 @@ public final class LlamaModel implements AutoCloseable {
 
     boolean usesGpu() {
         return placement.gpuLayers() != 0;
-}
+    }
 
-boolean hasHostExperts() {
-return usesGpu() && placement.hostExpertLayers() > 0;
-}
+    boolean hasHostExperts() {
+        return usesGpu() && placement.hostExpertLayers() > 0;
+    }
 
     MemorySegment handle() {
         return handle;

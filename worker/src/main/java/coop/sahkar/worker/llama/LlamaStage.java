@@ -357,10 +357,10 @@ public final class LlamaStage implements Stage {
         return checkpoints != null;
     }
 
-@Override
-public boolean uploadsWeights() {
-return model.hasHostExperts();
-}
+    @Override
+    public boolean uploadsWeights() {
+        return model.hasHostExperts();
+    }
 
     @Override
     public boolean needsCheckpoints() {

@@ -8,7 +8,7 @@ import java.util.Set;
  * What llama.cpp is asked to output. Its last layer computes only the rows that are outputs, and a
  * stage before the tail needs all rows, but no logits.
  */
-enum StageOutput {
+public enum StageOutput {
     /** The logits of the rows that are sampled. */
     LOGITS,
 
@@ -51,13 +51,24 @@ enum StageOutput {
     static StageOutput beforeTail(LlamaModel model, boolean head, int sequences) {
         boolean canPool = !model.isHybrid(); // llama.cpp would compute each sequence separately
         boolean reservesMatrix = head && model.usesGpu() && sequences >= OFFLOADED_OUTPUTS;
-        if (model.library().hasMtp()
-                && Architecture.ofId(model.architectureId())
-                        .filter(KEEP_ALL_ROWS::contains)
-                        .isPresent()
-                && !(reservesMatrix && canPool)) {
+        if (keepsAllRows(model.library(), model.architectureId()) && !(reservesMatrix && canPool)) {
             return NO_ROWS;
         }
         return head && canPool ? POOLED : UNUSED_LOGITS;
+    }
+
+    /**
+     * True if the head of a hybrid model with this many sessions can leave its output matrix in
+     * RAM.
+     */
+    public static boolean hybridHeadOmitsLogits(
+            LlamaLibrary library, String architectureId, int sessions) {
+        return keepsAllRows(library, architectureId)
+                && RecurrentCheckpoints.totalSequences(sessions) < OFFLOADED_OUTPUTS;
+    }
+
+    private static boolean keepsAllRows(LlamaLibrary library, String architectureId) {
+        return library.hasMtp()
+                && Architecture.ofId(architectureId).filter(KEEP_ALL_ROWS::contains).isPresent();
     }
 }

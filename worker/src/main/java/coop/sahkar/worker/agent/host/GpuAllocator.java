@@ -3,6 +3,7 @@ package coop.sahkar.worker.agent.host;
 import static coop.sahkar.worker.agent.host.GpuDetector.dedicated;
 import static coop.sahkar.worker.agent.host.GpuDetector.names;
 
+import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -15,6 +16,7 @@ import coop.sahkar.worker.agent.host.GpuPlan.Budget;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.StageOptions;
+import coop.sahkar.worker.llama.StageOutput;
 import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
@@ -170,10 +172,18 @@ public final class GpuAllocator {
                             ? GpuPlan.expertBytes(request.file(), span.length())
                             : LayerBytes.uniform(span.length(), 0),
                     span.isTail(model.blockCount())
-                            || model.profile().isHybrid()
+                            || (model.profile().isHybrid() && !(forGpu && omitsLogits(request)))
                             || !library.omitsOutputHead());
         } catch (IOException e) {
             throw new StageException("the shard " + request.file() + " cannot be read: " + e, e);
+        }
+    }
+
+    private boolean omitsLogits(Request request) throws IOException {
+        try (GgufFile file = GgufFile.open(request.file())) {
+            String architecture = file.metadata().text("general.architecture").orElse("");
+            return StageOutput.hybridHeadOmitsLogits(
+                    library, architecture, request.options().maxSequences());
         }
     }
 

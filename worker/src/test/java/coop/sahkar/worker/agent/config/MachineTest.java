@@ -50,6 +50,32 @@ class MachineTest {
     }
 
     @Test
+    void leavesOutIntelsEfficiencyCoresOnLinux(@TempDir Path root) throws IOException {
+        StringBuilder cpuinfo = new StringBuilder();
+        for (int processor = 0; processor < 20; processor++) {
+            cpuinfo.append("core id\t\t: ")
+                    .append(processor < 12 ? processor / 2 : processor)
+                    .append('\n');
+        }
+        write(root, "proc/cpuinfo", cpuinfo.toString());
+        assertThat(Machine.countLinuxCores(root, 20)).isEqualTo(14);
+
+        write(root, "sys/devices/cpu_atom/cpus", "12-18,19");
+        assertThat(Machine.countLinuxCores(root, 20)).isEqualTo(6);
+        assertThat(Machine.countLinuxCores(root, 2)).isEqualTo(2);
+    }
+
+    @Test
+    void leavesOutArmsEfficiencyCoresOnLinux(@TempDir Path root) throws IOException {
+        List<String> capacities =
+                List.of("405", "405", "405", "405", "1000", "1000", "1024", "1024");
+        for (int cpu = 0; cpu < capacities.size(); cpu++) {
+            write(root, "sys/devices/system/cpu/cpu" + cpu + "/cpu_capacity", capacities.get(cpu));
+        }
+        assertThat(Machine.countLinuxCores(root, 8)).isEqualTo(4);
+    }
+
+    @Test
     void obeysTheTightestLimitsOfItsCgroupAndItsAncestors(@TempDir Path root) throws IOException {
         write(root, "proc/self/cgroup", "0::/user.slice/sahkar.service");
         write(root, "sys/fs/cgroup/user.slice/memory.max", "4000");

@@ -35,6 +35,7 @@ import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
@@ -133,8 +134,10 @@ final class BenchCommand extends Subcommand {
     @Option(
             names = "--threads",
             paramLabel = "N",
-            defaultValue = "1",
-            description = "Threads of each worker, and of the single process. Default: 1.")
+            description =
+                    "Threads of each worker, and of the single process. Default: one per core, as for a donor.")
+    private @Nullable Integer requestedThreads;
+
     private int threads;
 
     @Option(
@@ -241,6 +244,7 @@ final class BenchCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
+        threads = requestedThreads == null ? Machine.read().cores() : requestedThreads;
         validate();
         if (gateway.enabled()) {
             return benchGateway();

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.speed;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.StageWarmup;
+import coop.sahkar.worker.llama.ComputeThreads;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
@@ -34,6 +35,7 @@ final class BaselineModel implements AutoCloseable {
     BaselineModel(LlamaLibrary library, Path file, int threads, int positions)
             throws StageException {
         model = LlamaModel.load(library, file, 0);
+        model.computeOn(new ComputeThreads(library, threads, false));
         stage =
                 model.openStage(
                         new Span(0, model.blocks()), model.blocks(), options(threads, positions));

@@ -23,8 +23,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The upper bound for a chain on this machine: the workers' shards in this process, one thread
- * each. The threads pass hidden states in memory and spin instead of sleeping. Any slowdown against
+ * The upper bound for a chain on this machine: the workers' shards in this process. They pass
+ * hidden states in memory, and with one thread each, spin instead of sleeping. Any slowdown against
  * the whole model comes from switching between CPUs, and no link or engine can recover it.
  */
 final class InProcessPipeline implements AutoCloseable {

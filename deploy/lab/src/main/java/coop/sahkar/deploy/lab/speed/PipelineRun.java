@@ -9,6 +9,7 @@ import java.lang.foreign.ValueLayout;
 import java.util.Arrays;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,6 +17,8 @@ import org.jspecify.annotations.Nullable;
  * token. The stages take turns, and the stage whose turn it is owns the data that they pass on.
  */
 final class PipelineRun {
+    private static final long POLL_NANOS = 200_000;
+
     private final int stageCount;
     private final int promptTokens;
     private final int chunks;
@@ -81,10 +84,18 @@ final class PipelineRun {
         return endPosition(step) - firstPosition(step);
     }
 
-    /** Spins until it is a stage's turn; false if the run has failed. */
-    boolean awaitTurn(int step, int index) {
+    /**
+     * Waits for a stage's turn; false if the run has failed.
+     *
+     * @param spin false if the stage that computes needs this core too
+     */
+    boolean awaitTurn(int step, int index, boolean spin) {
         while (turn.get() != step * stageCount + index && failure == null) {
-            Thread.onSpinWait();
+            if (spin) {
+                Thread.onSpinWait();
+            } else {
+                LockSupport.parkNanos(POLL_NANOS);
+            }
         }
         if (firstNanos == 0 && index == 0) {
             firstNanos = System.nanoTime();

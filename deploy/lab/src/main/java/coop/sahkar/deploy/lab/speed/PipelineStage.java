@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.lab.speed;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.llama.ComputeThreads;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
@@ -26,12 +27,15 @@ final class PipelineStage implements AutoCloseable {
         final LlamaStage stage;
         final BatchInput rows;
         final @Nullable TokenSampler sampler; // tail only; greedy
+        final boolean spins;
         private final LlamaModel model;
         private final Arena arena = Arena.ofConfined();
 
         Loaded(LlamaLibrary library, Path file, Span span, int blockCount, StageOptions options)
                 throws StageException {
             model = LlamaModel.load(library, file, 0);
+            model.computeOn(new ComputeThreads(library, options.threads(), false));
+            spins = options.threads() == 1;
             stage = model.openStage(span, blockCount, options);
             rows = new BatchInput(arena, BaselineModel.BATCH_ROWS, model.width());
             sampler = span.isTail(blockCount) ? stage.newSampler(BaselineModel.GREEDY) : null;
@@ -73,7 +77,7 @@ final class PipelineStage implements AutoCloseable {
             Loaded state = loaded.get();
             state.stage.truncate(0, run.firstPosition(run.firstStep()));
             for (int step = run.firstStep(); run.hasStep(step); step++) {
-                if (run.awaitTurn(step, index)) {
+                if (run.awaitTurn(step, index, state.spins)) {
                     run.fill(state.rows, step, index);
                     state.stage.compute(state.rows);
                     forward(state, run, step);

@@ -18,6 +18,7 @@ import coop.sahkar.governance.Policy;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -132,7 +133,7 @@ public final class DemoCommand extends Subcommand {
                     pool.startWorkers(
                             launcher,
                             origin,
-                            new DemoPool.WorkerConfig(workerCount, 1),
+                            new DemoPool.WorkerConfig(workerCount, Machine.read().cores()),
                             stages,
                             this::reportStep));
             pool.publish(origin, stages, this::reportStep);
