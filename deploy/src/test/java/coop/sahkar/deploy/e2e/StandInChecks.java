@@ -18,26 +18,37 @@ import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
 import coop.sahkar.model.gguf.GgufLayout.TensorSpec;
+import coop.sahkar.model.gguf.GgufManifest;
+import coop.sahkar.model.gguf.ManifestBuilder;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.llama.StageOptions.KvType;
+import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.assertj.core.api.SoftAssertions;
 
 /** The checks of {@link StandInGpuIT}, for a JVM of their own. They print their figures. */
 final class StandInChecks {
     private static final long MIB = 1 << 20;
     private static final long PLENTY = 1L << 40;
+    private static final double MAX_RATIO = 1.3;
     private static final int CELLS = 65_536;
+    private static final int POSITIONS = 32_768;
+    private static final int DECODE_STEPS = 256;
     private static final List<WeightlessModel> MODELS =
             List.of(QWEN3_8B, QWEN35_27B, QWEN35_35B_A3B, GEMMA4_31B, GPT_OSS_20B);
 
@@ -67,24 +78,33 @@ final class StandInChecks {
 
     void wholeModelsTakeAboutAsMuchAsInLlamaServer() throws Exception {
         for (WeightlessModel model : MODELS) {
+            // The two checkpoints per session are large beside this model's small KV cache.
+            double maxRatio = model == QWEN35_35B_A3B ? 1.35 : MAX_RATIO;
             compareWithServer(
-                    shard(model, model.whole()), model.writeWithoutTokenizer(gpu.release()));
+                    shard(model, model.whole()),
+                    model.writeWithoutTokenizer(gpu.release()),
+                    maxRatio);
         }
     }
 
     void shardsTakeAboutAsMuchAsInLlamaServer() throws Exception {
         for (WeightlessModel model : MODELS) {
             Shard shard = middle(model);
-            compareWithServer(shard, shard.file());
+            compareWithServer(shard, shard.file(), MAX_RATIO);
         }
     }
 
-    private void compareWithServer(Shard shard, Path serverModel) throws Exception {
+    private void compareWithServer(Shard shard, Path serverModel, double maxRatio)
+            throws Exception {
         long server = gpu.serverBytes(serverModel, CELLS);
         StandInWorker worker = worker(PLENTY, PLENTY);
         try (Loaded loaded = worker.load(shard, CELLS, KvType.F16)) {
             assertWithinPlan(worker, shard, loaded);
+            long taken = gpu.get(Field.PEAK) - gpu.get(Field.WEIGHTS);
             System.out.printf("    llama-server takes %d MiB%n", server / MIB);
+            softly.assertThat(taken)
+                    .as("%s", shard)
+                    .isLessThanOrEqualTo((long) (maxRatio * server));
         }
     }
 
@@ -133,6 +153,37 @@ final class StandInChecks {
         }
     }
 
+    void aTailWithAnMtpBlockStaysWithinItsPlan() throws Exception {
+        Path model = gpu.release().resolve("mtp.gguf");
+        RandomModel.small(Architecture.QWEN35, TensorType.F16, 1)
+                .write(model, ProgressListener.NONE);
+        try (GgufFile file = GgufFile.open(model)) {
+            GgufManifest manifest = ManifestBuilder.build(file, "mtp", 1, ProgressListener.NONE);
+            Span span = new Span(0, manifest.blockCount());
+            GgufLayout layout = ShardPlan.of(manifest, span, file.metadata(), true).layout();
+            Path path = WeightlessModel.write(layout, gpu.release().resolve("mtp-shard.gguf"));
+            Shard shard = new Shard(path, span, ModelSizes.of(manifest).footprint());
+            StandInWorker worker = worker(PLENTY, PLENTY);
+            try (Loaded loaded = worker.load(shard, CELLS, KvType.F16)) {
+                assertThat(loaded.stage.hasMtp()).isTrue();
+                assertWithinPlan(worker, shard, loaded);
+            }
+        }
+    }
+
+    void anEncoderStaysWithinItsPlan() throws Exception {
+        Path path = gpu.release().resolveSibling("encoder.gguf");
+        StandInWorker worker = worker(PLENTY, PLENTY);
+        try (GgufFile file = GgufFile.open(path);
+                Encoder _ =
+                        worker.loader.loadEncoder(
+                                path,
+                                ModelSizes.of(file).footprint(),
+                                new StageOptions(1, 512, 1, 512, KvType.F16))) {
+            assertThat(gpu.get(Field.ALLOCATED)).isBetween(MIB, worker.plannedBytes());
+        }
+    }
+
     void unifiedMemoryIsOneBudget() throws Exception {
         Shard shard = shard(QWEN3_8B, new Span(12, 14));
         long onCpu = shard.footprint().memoryBytes(shard.span(), CELLS, KvMode.F16);
@@ -150,6 +201,72 @@ final class StandInChecks {
             assertThat(gpu.get(Field.PEAK)).isZero();
             assertThat(tight.messages.getLast()).contains("runs on the CPU", "raise --memory");
         }
+    }
+
+    void decodeStepsReuseTheirGraph() throws Exception {
+        for (WeightlessModel model : List.of(QWEN3_8B, QWEN35_35B_A3B, GPT_OSS_20B)) {
+            Shard shard = shard(model, new Span(12, 16));
+            try (Loaded loaded = worker(PLENTY, PLENTY).load(shard, CELLS, KvType.F16)) {
+                // Attention masks make a long prefill slow. Only a hybrid copies sequences.
+                int positions = loaded.stage.recurrent() ? POSITIONS : POSITIONS / 16;
+                loaded.prefill(positions);
+                int rebuilt = 0;
+                long startNanos = ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime();
+                for (int step = 0; step < DECODE_STEPS; step++) {
+                    long before = gpu.get(Field.GRAPHS_BUILT) + gpu.get(Field.GRAPHS_CHANGED);
+                    loaded.decode();
+                    long after = gpu.get(Field.GRAPHS_BUILT) + gpu.get(Field.GRAPHS_CHANGED);
+                    rebuilt += after > before ? 1 : 0;
+                }
+                long nanos =
+                        ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime() - startNanos;
+                System.out.printf(
+                        "%s at %d positions: %d of %d steps rebuild their graph; %.2f ms of host time per token%n",
+                        shard, positions, rebuilt, DECODE_STEPS, nanos / 1e6 / DECODE_STEPS);
+                softly.assertThat(rebuilt).as("%s", shard).isBetween(1, DECODE_STEPS / 20);
+            }
+        }
+    }
+
+    void aHeadCopiesLittleButItsHiddenStates() throws Exception {
+        for (WeightlessModel model : List.of(QWEN3_8B, QWEN35_27B)) {
+            Shard shard = shard(model, new Span(0, 4));
+            try (Loaded loaded = worker(PLENTY, PLENTY).load(shard, 4096, KvType.F16)) {
+                long before = gpu.get(Field.BYTES_TO_HOST);
+                loaded.prefill(512);
+                long copied = gpu.get(Field.BYTES_TO_HOST) - before;
+                long hidden = 512L * loaded.stage.shape().width() * Float.BYTES;
+                System.out.printf(
+                        "%s: a chunk with %d MiB of hidden states copies %d MiB to the host%n",
+                        shard, hidden / MIB, copied / MIB);
+                softly.assertThat(copied).as("%s", shard).isBetween(hidden, 3 * hidden);
+            }
+        }
+    }
+
+    /** Counts copies and their bytes. The stand-in cannot see how llama.cpp searches the cache. */
+    void aRestoreGrowsLinearly() throws Exception {
+        Shard shard = shard(GPT_OSS_20B, new Span(12, 14));
+        long[] bytes = new long[2];
+        long[] copies = new long[2];
+        for (int i = 0; i < 2; i++) {
+            int positions = 2048 << (2 * i);
+            try (Loaded loaded = worker(PLENTY, PLENTY).load(shard, CELLS, KvType.F16)) {
+                loaded.prefill(positions);
+                try (OffloadedKv kv = Objects.requireNonNull(loaded.stage.offload(0, PLENTY))) {
+                    bytes[i] = -gpu.get(Field.BYTES_FROM_HOST);
+                    copies[i] = -gpu.get(Field.COPIES);
+                    assertThat(loaded.stage.restore(kv, 0, positions)).isTrue();
+                    bytes[i] += gpu.get(Field.BYTES_FROM_HOST);
+                    copies[i] += gpu.get(Field.COPIES);
+                }
+            }
+            System.out.printf(
+                    "%s: restoring %d positions takes %d copies, of %d MiB together%n",
+                    shard, positions, copies[i], bytes[i] / MIB);
+        }
+        softly.assertThat(bytes[1]).isBetween(bytes[0] + 1, 4 * bytes[0]);
+        softly.assertThat(copies[1]).isLessThanOrEqualTo(4 * copies[0]);
     }
 
     void aBadFileLeavesTheGpuInUse() throws Exception {

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import coop.sahkar.deploy.e2e.StandInGpu.Backend;
 import coop.sahkar.deploy.e2e.StandInGpu.Fault;
 import coop.sahkar.testing.SystemStage;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -26,6 +27,25 @@ class StandInGpuIT {
     @Test
     void memoryOnMetal() throws Exception {
         run(Backend.METAL, "shardsTakeAboutAsMuchAsInLlamaServer", "unifiedMemoryIsOneBudget");
+    }
+
+    @Test
+    void otherContexts() throws Exception {
+        Path folder =
+                ConfiguredPath.orSkip(
+                        "sahkar.test.encoders", "the folder of make_encoders.py", "real encoders");
+        Files.copy(
+                folder.resolve("ms-marco-MiniLM-L6-v2-F16.gguf"), scratch.resolve("encoder.gguf"));
+        run(Backend.METAL, "aTailWithAnMtpBlockStaysWithinItsPlan", "anEncoderStaysWithinItsPlan");
+    }
+
+    @Test
+    void hostWork() throws Exception {
+        run(
+                Backend.CUDA,
+                "decodeStepsReuseTheirGraph",
+                "aHeadCopiesLittleButItsHiddenStates",
+                "aRestoreGrowsLinearly");
     }
 
     @Test

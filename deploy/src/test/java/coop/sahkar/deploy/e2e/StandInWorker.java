@@ -23,8 +23,8 @@ import java.util.List;
 final class StandInWorker implements WorkerListener {
     final List<String> messages = new ArrayList<>();
     final GpuAllocator allocator;
+    final LlamaLoader loader;
     private final StandInGpu gpu;
-    private final LlamaLoader loader;
 
     StandInWorker(StandInGpu gpu, LlamaLibrary library, long hostBytes, long vramBytes)
             throws StageException {
@@ -85,6 +85,7 @@ final class StandInWorker implements WorkerListener {
         void prefill(int positions) throws StageException {
             for (int end = length + positions; length < end; ) {
                 rows.clear();
+                rows.requestMtp();
                 while (length < end && rows.count() < rows.capacity()) {
                     rows.add(0, length++, 0, false);
                 }
@@ -95,6 +96,7 @@ final class StandInWorker implements WorkerListener {
         void decode() throws StageException {
             rows.clear();
             rows.markDecodeStep();
+            rows.requestMtp();
             rows.add(0, length++, 0, stage.shape().isTail());
             stage.compute(rows);
         }
