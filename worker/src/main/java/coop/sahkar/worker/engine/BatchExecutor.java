@@ -61,8 +61,8 @@ final class BatchExecutor {
                         doneNanos - nanos,
                         doneNanos,
                         nanoClock.getAsLong());
-                core.emitTokens();
                 output.toSelf().forEach(message -> core.accept(message, doneNanos));
+core.emitTokens();
             }
         } finally {
             meter.markIdle();
