@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.proto.Span;
 import java.util.List;
+import java.util.stream.IntStream;
 
 /**
  * One complete copy of a model: the worker for each span, in layer order.
@@ -26,5 +27,10 @@ record Chain(List<WorkerAllocation> workers, List<Span> spans, int kvCells) {
         for (int i = 0; i < workers.size(); i++) {
             model.assign(workers.get(i), spans.get(i), kvCells);
         }
+    }
+
+    boolean quantizesOnCpu(ModelAllocation model) {
+        return IntStream.range(0, spans.size())
+                .anyMatch(i -> model.costs().quantizesOnCpu(spans.get(i), kvCells, workers.get(i)));
     }
 }

@@ -145,6 +145,13 @@ final class CoveragePlanner {
         }
 
         Optional<Chain> findChain(int cells) {
+            Optional<Chain> any = findAnyChain(cells);
+            return any.filter(chain -> chain.quantizesOnCpu(model)).isPresent()
+                    ? model.withFastCache(() -> findAnyChain(cells)).or(() -> any)
+                    : any;
+        }
+
+        private Optional<Chain> findAnyChain(int cells) {
             Optional<Chain> chain = Optional.empty();
             if (idle.size() >= minStages) {
                 chain = new ChainFinder(model, idle, cells, view.distances()).find(minStages);

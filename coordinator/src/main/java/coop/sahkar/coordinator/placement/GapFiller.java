@@ -60,7 +60,7 @@ final class GapFiller {
     /**
      * Returns the cost of using a worker, or {@code Long.MAX_VALUE} if it cannot take the span.
      * Evicted bytes count most, especially those of a span's last spare replica. Then idle workers
-     * are preferred to busy ones, and small ones to large ones.
+     * are preferred to busy ones, and small ones to large ones. An 8-bit cache on a CPU comes last.
      */
     private long cost(WorkerAllocation worker, Span gap, long bytes) {
         if (availableBytes(worker) < bytes
@@ -71,7 +71,12 @@ final class GapFiller {
         long evicted = Math.max(0, bytes - worker.freeBytes());
         long busyPenalty = worker.isIdle() ? 0 : worker.memoryBytes();
         long lastReplicaBytes = evicted > 0 ? lastReplicaBytes(worker) : 0;
-        return (evicted + lastReplicaBytes) * 4 + busyPenalty + worker.freeBytes() / 1024;
+        long slowPenalty =
+                model.costs().quantizesOnCpu(gap, kvCells, worker) ? Long.MAX_VALUE / 2 : 0;
+        return slowPenalty
+                + (evicted + lastReplicaBytes) * 4
+                + busyPenalty
+                + worker.freeBytes() / 1024;
     }
 
     /** Returns the size of the worker's shards that have exactly one other replica. */

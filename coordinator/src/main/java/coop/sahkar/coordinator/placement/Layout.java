@@ -189,7 +189,10 @@ final class Layout {
                 boolean alreadyAssigned = isAlreadyAssigned(worker, m, span);
                 free -= model.costs().memoryBytes(span, kvCells[m], workers.get(worker));
                 boolean accepts =
-                        workers.get(worker).accepts(model, span) && model.isObtainable(span);
+                        free >= 0
+                                && workers.get(worker).accepts(model, span)
+                                && model.isObtainable(span)
+                                && model.permitsCache(workers.get(worker), span, kvCells[m]);
                 if (free < 0 || !(alreadyAssigned || accepts)) {
                     return false;
                 }

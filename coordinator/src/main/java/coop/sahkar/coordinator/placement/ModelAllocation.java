@@ -10,6 +10,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Supplier;
 
 /** The mutable state of one model during planning: which workers are assigned which spans. */
 final class ModelAllocation {
@@ -31,6 +32,7 @@ final class ModelAllocation {
     private int kvCells = UNKNOWN;
 
     private boolean requiresImageSupport;
+    private boolean requiresFastCache;
 
     ModelAllocation(PlanModel spec, List<KvMode> modes) {
         this.spec = spec;
@@ -178,7 +180,31 @@ final class ModelAllocation {
         return worker.shardOf(this) == null
                 && costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
                 && worker.accepts(this, span)
-                && isObtainable(span);
+                && isObtainable(span)
+                && permitsCache(worker, span, kvCells);
+    }
+
+    /** An 8-bit KV cache on a CPU is permitted only while the model has no chain without one. */
+    boolean permitsCache(WorkerAllocation worker, Span span, int kvCells) {
+        if (!costs.quantizesOnCpu(span, kvCells, worker)) {
+            return true;
+        }
+        TreeSet<Span> fast = new TreeSet<>();
+        shards.stream()
+                .filter(shard ->
+                        !costs.quantizesOnCpu(shard.span(), shard.kvCells(), shard.worker()))
+                .forEach(shard -> fast.add(shard.span()));
+        return !requiresFastCache && Chains.minStages(blockCount(), fast) == 0;
+    }
+
+    /** Runs a search in which no 8-bit KV cache on a CPU is permitted. */
+    <T> T withFastCache(Supplier<T> search) {
+        requiresFastCache = true;
+        try {
+            return search.get();
+        } finally {
+            requiresFastCache = false;
+        }
     }
 
     /**

@@ -64,6 +64,13 @@ final class SpanCosts {
         return memoryBytes(span, kvCells, mode) + (worker.hasLazyTables() ? 0 : lazyBytes(span));
     }
 
+    /** True if the shard would have an 8-bit KV cache on a CPU, where attention is then slow. */
+    boolean quantizesOnCpu(Span span, int kvCells, WorkerAllocation worker) {
+        KvMode usual = worker.usualKvMode();
+        return !worker.hasGpu()
+                && footprint.modeFor(span, kvCells, worker.memoryBytes(), usual) != usual;
+    }
+
     private long memoryBytes(Span span, int kvCells, KvMode mode) {
         return footprint.memoryBytes(span, kvCells, mode) + (span.isHead() ? draftBytes : 0);
     }

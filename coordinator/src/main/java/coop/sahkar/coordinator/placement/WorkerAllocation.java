@@ -70,6 +70,10 @@ final class WorkerAllocation {
         return mayHave(Capability.SEVERAL_STAGES);
     }
 
+    boolean hasGpu() {
+        return worker.gpus().bytes() > 0;
+    }
+
     KvMode usualKvMode() {
         return KvMode.usualFor(worker.traits()::has);
     }

@@ -16,6 +16,7 @@ import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.ProjectorProfile;
+import java.util.Arrays;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
@@ -392,6 +393,22 @@ class DonorPlacementTest {
                 .isEqualTo(KvMode.Q8);
         assertThat(FOOTPRINT.modeFor(WHOLE, SESSION_POSITIONS, needed(KvMode.F16)))
                 .isEqualTo(KvMode.F16);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {2, 3, 4})
+    void cpusThatCanSplitAModelUseNoEightBitCache(int count) {
+        long lent = needed(KvMode.FULL_Q8);
+        PlanWorker[] workers = new PlanWorker[count];
+        Arrays.setAll(workers, i -> worker("w" + i, lent, CURRENT));
+
+        Placement placement = settle(Placement.EMPTY, workers);
+
+        assertThat(placement.assignments().values().stream().flatMap(List::stream))
+                .isNotEmpty()
+                .allMatch(shard -> shard.kvCells() >= SESSION_POSITIONS)
+                .allMatch(shard ->
+                        FOOTPRINT.modeFor(shard.span(), shard.kvCells(), lent) == KvMode.F16);
     }
 
     @Test
