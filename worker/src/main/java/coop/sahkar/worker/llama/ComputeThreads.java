@@ -1,12 +1,17 @@
 package coop.sahkar.worker.llama;
 
 import com.sun.management.OperatingSystemMXBean;
+import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.cpu.MachineLock;
 import coop.sahkar.worker.cpu.ThreadTuner;
+import coop.sahkar.worker.stage.ImageEncoder;
+import coop.sahkar.worker.stage.StageException;
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;
+import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.IntSupplier;
 import org.jspecify.annotations.Nullable;
@@ -76,6 +81,7 @@ public final class ComputeThreads {
                 calls.free(pool);
                 if (machineLock != null) {
                     machineLock.close();
+                    machineLock = null;
                 }
             }
         } finally {
@@ -90,13 +96,41 @@ public final class ComputeThreads {
         try {
             int count = tuner.threads(Time.system().nanoTime());
             // With fewer threads, other workers fit beside this one.
-            machineTurn = machineLock != null && count == threads ? machineLock.acquire() : null;
+            machineTurn = count == threads ? acquireMachine() : null;
             calls.use(context, pool, count);
             return threads == 1 ? decode.getAsInt() : measure(decode);
         } finally {
             MachineLock.release(machineTurn);
             turn.unlock();
         }
+    }
+
+    /** Returns an encoder that takes a turn for each tile; libmtmd computes on its own threads. */
+    public ImageEncoder inTurn(ImageEncoder encoder) {
+        return new ImageEncoder() {
+            @Override
+            public List<Part> tokenize(RgbImage image) throws StageException {
+                return encoder.tokenize(image);
+            }
+
+            @Override
+            public MemorySegment encode(RgbImage image, int tile, Arena arena)
+                    throws StageException {
+                FileLock machineTurn = null;
+                turn.lock();
+                try {
+                    machineTurn = acquireMachine();
+                    return encoder.encode(image, tile, arena);
+                } finally {
+                    MachineLock.release(machineTurn);
+                    turn.unlock();
+                }
+            }
+        };
+    }
+
+    private @Nullable FileLock acquireMachine() {
+        return machineLock == null ? null : machineLock.acquire();
     }
 
     private int measure(IntSupplier decode) {

@@ -2,15 +2,22 @@ package coop.sahkar.worker.llama;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
+import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.proto.RgbImage;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -29,6 +36,35 @@ class ComputeThreadsTest {
                 assertThat(logits.get()).containsExactly(alone, within(1e-3f));
             }
         }
+    }
+
+    @Test
+    void aBatchWaitsForTheTileThatIsBeingEncoded() throws Exception {
+        LlamaLibrary library = TestModels.preferred();
+        ComputeThreads pool = new ComputeThreads(library, 2, false);
+        FutureTask<float[]> batch = new FutureTask<>(() -> decode(library, pool));
+        Thread stage = new Thread(batch);
+        ImageEncoder encoder =
+                new ImageEncoder() {
+                    @Override
+                    public List<Part> tokenize(RgbImage image) {
+                        return List.of();
+                    }
+
+                    @Override
+                    public MemorySegment encode(RgbImage image, int tile, Arena arena) {
+                        stage.start();
+                        await().atMost(Duration.ofMinutes(2))
+                                .until(() ->
+                                        batch.isDone() || stage.getState() == Thread.State.WAITING);
+                        assertThat(batch).isNotDone();
+                        return MemorySegment.NULL;
+                    }
+                };
+
+        pool.inTurn(encoder).encode(new RgbImage(1, 1, new byte[3]), 0, Arena.global());
+
+        assertThat(batch.get()).isNotEmpty();
     }
 
     private static float[] decode(LlamaLibrary library, ComputeThreads pool) throws StageException {

@@ -67,6 +67,7 @@ public final class LlamaLoader implements StageLoader {
         private final ProjectorProfile projectorProfile;
         private volatile long projectorGpuBytes;
         private volatile @Nullable LlamaProjector projector;
+        private volatile @Nullable ImageEncoder imageEncoder;
 
         Model(
                 LlamaModel model,
@@ -89,12 +90,14 @@ public final class LlamaLoader implements StageLoader {
             long bytes = projectorProfile.fileBytes() + projectorProfile.bufferBytes();
             Gpu gpu = gpus.allocateProjector(allocation, bytes).orElse(null);
             projectorGpuBytes = gpu == null ? 0 : bytes;
-            projector = LlamaProjector.open(model, file, threads, gpu);
+            LlamaProjector opened = LlamaProjector.open(model, file, threads, gpu);
+            projector = opened;
+            imageEncoder = gpu == null ? pool(true, threads).inTurn(opened) : opened;
         }
 
         @Override
         public Optional<ImageEncoder> imageEncoder() {
-            return Optional.ofNullable(projector);
+            return Optional.ofNullable(imageEncoder);
         }
 
         @Override
@@ -229,10 +232,15 @@ public final class LlamaLoader implements StageLoader {
     }
 
     private ComputeThreads poolFor(Request request, WeightPlacement weights) {
-        int threads = request.options().threads();
-        return pools.computeIfAbsent(
+        return pool(
                 weights.gpuLayers() <= request.span().length() || weights.hostExpertLayers() > 0,
-                onCpu ->
+                request.options().threads());
+    }
+
+    private ComputeThreads pool(boolean onCpu, int threads) {
+        return pools.computeIfAbsent(
+                onCpu,
+                _ ->
                         new ComputeThreads(
                                 library, threads, onCpu && 2 * threads > Machine.read().cores()));
     }
