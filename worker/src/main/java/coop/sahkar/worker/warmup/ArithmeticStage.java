@@ -257,7 +257,7 @@ public class ArithmeticStage implements Stage {
 
     @Override
     public @Nullable OffloadedKv checkpoint(int sequence, long maxBytes) {
-        if (!recurrent || bytesPerPosition() > maxBytes) {
+        if (!needsCheckpoints() || bytesPerPosition() > maxBytes) {
             return null;
         }
         offloadedCount++;

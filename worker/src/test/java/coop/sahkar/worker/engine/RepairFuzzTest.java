@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
@@ -88,6 +89,7 @@ class RepairFuzzTest {
         ring = new RingSimulation(seed, limits, policy);
         ring.drafting = true;
         ring.recurrent = seed % 4 == 3;
+        ring.prunes = seed % 8 == 5;
         ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.separateCaches = seed % 7 == 6;
         ring.distant = seed % 3 == 1;
@@ -102,13 +104,14 @@ class RepairFuzzTest {
         generations.clear();
         int sessions = 1 + random.nextInt(4);
         for (int i = 0; i < sessions; i++) {
-            int[] prompt = Routes.prompt(1 + random.nextInt(50), i);
-            generations.add(new Generation(i, prompt, Routes.ticket(i, 1, route, 120)));
+            int pruned = ring.prunes ? WindowProfile.ROLLBACK_POSITIONS : 0;
+            int[] prompt = Routes.prompt(pruned + 1 + random.nextInt(50), i);
+            generations.add(new Generation(i, prompt, Routes.ticket(i, 1, route, pruned + 120)));
         }
         generations.forEach(this::begin);
         int faults = 1 + random.nextInt(4);
         for (int i = 0; i < faults; i++) {
-            runSteps(random.nextInt(300));
+            runSteps(random.nextInt(ring.prunes ? 1500 : 300));
             injectFault();
             resumeAtGateways();
             if (random.nextBoolean()) {

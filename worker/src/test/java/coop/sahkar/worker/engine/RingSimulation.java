@@ -83,6 +83,9 @@ public final class RingSimulation {
     /** Whether workers that are added later have a recurrent state. */
     public boolean recurrent;
 
+    /** Whether they prune a sliding window. */
+    public boolean prunes;
+
     /** Whether workers that are added later have a KV cache for each sequence. */
     boolean separateCaches;
 
@@ -157,6 +160,7 @@ public final class RingSimulation {
             FakeStage created =
                     new FakeStage(
                             routeStage.span(), kvCells, maxSequences, recurrent, rows.capacity());
+            created.prunes = prunes;
             created.uploadsWeights = uploadsWeights.test(routeStage);
             created.bytesPerPosition = offloadBytesPerPosition;
             created.separateCaches = separateCaches;

@@ -3,6 +3,7 @@ package coop.sahkar.worker.stage;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import java.lang.foreign.ValueLayout;
 import java.util.Arrays;
@@ -19,6 +20,11 @@ public final class FakeStage extends ArithmeticStage {
     public long bytesPerPosition = Long.BYTES;
     public boolean failsRestore;
     public boolean uploadsWeights;
+
+    /** Whether it prunes a sliding window, which it does as early as a stage may. */
+    public boolean prunes;
+
+    private final int[] minRollbacks = new int[shape().maxSequences()];
 
     /** Returns the drafts from a position on; null for a stage without multi-token prediction. */
     public @Nullable IntFunction<MtpDrafts> mtp;
@@ -73,8 +79,111 @@ public final class FakeStage extends ArithmeticStage {
         if (separateCaches) {
             assertThat(Arrays.copyOf(rows.sequence, rows.count())).containsOnly(rows.sequence[0]);
         }
+        assertThat(rows.hasLogitRoom(0)).as("room for the logits").isTrue();
         checkImageRows(rows);
         super.compute(rows);
+        Arrays.setAll(minRollbacks, this::prunedRollback);
+    }
+
+    private int prunedRollback(int sequence) {
+        return prunes
+                ? Math.max(
+                        minRollbacks[sequence], cells(sequence) - WindowProfile.ROLLBACK_POSITIONS)
+                : 0;
+    }
+
+    @Override
+    public boolean needsCheckpoints() {
+        return prunes || recurrent();
+    }
+
+    @Override
+    public int minRollback(int sequence) {
+        return minRollbacks[sequence];
+    }
+
+    @Override
+    public @Nullable OffloadedKv checkpoint(int sequence, KvDisk disk) {
+        OffloadedKv checkpoint = checkpoint(sequence, Long.MAX_VALUE);
+        if (checkpoint != null && !checkpoint.moveTo(disk)) {
+            checkpoint.close();
+            return null;
+        }
+        return checkpoint;
+    }
+
+    @Override
+    public int truncate(int sequence, int position, OffloadedKv checkpoint) {
+        if (position >= minRollbacks[sequence] || checkpoint.isLost()) {
+            return super.truncate(sequence, position, checkpoint);
+        }
+        minRollbacks[sequence] = checkpoint.positions();
+        return super.truncate(sequence, checkpoint.positions(), checkpoint);
+    }
+
+    @Override
+    public boolean copyPrefix(int from, int to, int end) {
+        boolean copied = end >= minRollbacks[from] && super.copyPrefix(from, to, end);
+        minRollbacks[to] = copied ? minRollbacks[from] : 0;
+        return copied;
+    }
+
+    @Override
+    public void branch(int from, int to, int shared, int end) {
+        assertThat(end).isGreaterThanOrEqualTo(minRollbacks[from]);
+        super.branch(from, to, shared < minRollbacks[to] ? 0 : shared, end);
+        minRollbacks[to] = Math.max(minRollbacks[to], minRollbacks[from]);
+    }
+
+    @Override
+    public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
+        return withMinRollback(sequence, super.offload(sequence, maxBytes));
+    }
+
+    @Override
+    public @Nullable OffloadedKv offload(int sequence, KvDisk disk) {
+        return withMinRollback(sequence, super.offload(sequence, disk));
+    }
+
+    private @Nullable OffloadedKv withMinRollback(int sequence, @Nullable OffloadedKv kv) {
+        if (kv == null || !prunes) {
+            return kv;
+        }
+        Pruned pruned = new Pruned(kv, minRollbacks[sequence]);
+        minRollbacks[sequence] = 0;
+        return pruned;
+    }
+
+    private record Pruned(OffloadedKv kv, int minRollback) implements OffloadedKv {
+        @Override
+        public int positions() {
+            return kv.positions();
+        }
+
+        @Override
+        public long memoryBytes() {
+            return kv.memoryBytes();
+        }
+
+        @Override
+        public boolean moveTo(KvDisk disk) {
+            return kv.moveTo(disk);
+        }
+
+        @Override
+        public void setPinned(boolean pinned) {
+            kv.setPinned(pinned);
+        }
+
+        @Override
+        public boolean isLost() {
+            return kv.isLost();
+        }
+
+        @Override
+        public void close() {
+            kv.close();
+        }
     }
 
     @Override
@@ -124,6 +233,10 @@ public final class FakeStage extends ArithmeticStage {
 
     @Override
     public int truncate(int sequence, int position) {
+        if (position < minRollbacks[sequence]) {
+            minRollbacks[sequence] = 0;
+            return super.truncate(sequence, 0);
+        }
         boolean cuts = position < cells(sequence) && !recurrent();
         return super.truncate(sequence, cuts ? images.separablePrefix(position) : position);
     }
@@ -135,7 +248,10 @@ public final class FakeStage extends ArithmeticStage {
 
     @Override
     public boolean restore(OffloadedKv offloaded, int sequence, int positions) {
-        return !failsRestore && super.restore(offloaded, sequence, positions);
+        OffloadedKv kv = offloaded instanceof Pruned pruned ? pruned.kv() : offloaded;
+        boolean restored = !failsRestore && super.restore(kv, sequence, positions);
+        minRollbacks[sequence] = restored ? offloaded.minRollback() : 0;
+        return restored;
     }
 
     @Override

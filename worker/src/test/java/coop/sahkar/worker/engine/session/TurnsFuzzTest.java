@@ -465,6 +465,22 @@ class TurnsFuzzTest {
         assertOnlyRecomputes(ring, chat, "w2");
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anEditBeforeAPrunedWindowResumesAtACheckpoint(boolean onDisk) {
+        RingSimulation ring = ring(1, 100_000).withOffloadBytes(onDisk ? TOO_LARGE_TO_OFFLOAD : 8);
+        ring.cacheDiskBytes = onDisk ? AMPLE_DISK : 0;
+        ring.prunes = true;
+        ring.with(Routes.even(3), 2000, 4);
+        int[] history = message(600, 5);
+        Chat chat = new Chat(2);
+        runTurn(ring, chat, Routes.even(3), concat(history, Routes.prompt(300, 7)));
+
+        assertReuses(ring, chat, concat(history, Routes.prompt(30, 9)), 600);
+
+        assertThat(ring.worker("w1").diskCache.stats().writtenBytes() > 0).isEqualTo(onDisk);
+    }
+
     @Test
     void aChatExpiresWhileItsShardIsUnloaded() {
         RingSimulation ring = tightRing(AMPLE_DISK, false);
@@ -554,6 +570,7 @@ class TurnsFuzzTest {
         int sequences = 1 + random.nextInt(3);
         RingSimulation ring = ring(seed, logBytes);
         ring.recurrent = seed % 4 == 3;
+        ring.prunes = seed % 4 == 1;
         ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.distant = seed % 3 == 1;
         List<Long> offloadSizes =
