@@ -6,6 +6,7 @@ import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -124,10 +125,11 @@ public final class AutoUpgrade {
                 : "";
     }
 
-    void onHealth(Health current) {
+    void onHealth(Supplier<Health> source) {
         if (phase != Phase.VERIFYING) {
             return;
         }
+        Health current = source.get();
         long now = time.monotonicMillis();
         if (current != health) {
             health = current;

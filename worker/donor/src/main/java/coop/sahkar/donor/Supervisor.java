@@ -235,7 +235,7 @@ public final class Supervisor implements AutoCloseable {
         synchronized (this) {
             LOG.debug("supervision has ended; the worker is {}", running ? "running" : "stopped");
             // The donor's stop is no reason to roll an upgrade back.
-            upgrade.onHealth(AutoUpgrade.Health.PAUSED);
+            upgrade.onHealth(() -> AutoUpgrade.Health.PAUSED);
         }
     }
 
@@ -363,7 +363,7 @@ public final class Supervisor implements AutoCloseable {
     }
 
     private void publish() {
-        upgrade.onHealth(
+        upgrade.onHealth(() ->
                 running
                         ? worker.health()
                         : pauseReason.isEmpty()

@@ -279,8 +279,10 @@ public final class Diagnosis {
         missing.removeIf(capability ->
                 switch (capability) {
                     case IMAGE_ENCODER -> legacy || library.startsWith("llama.cpp v0.");
-                    case FLASH_ATTENTION, ENCODERS, V09_MODELS, IMAGE_ROWS -> legacy;
-                    default -> false;
+                    case FLASH_ATTENTION, PLANNED_SESSIONS, ENCODERS, V09_MODELS, IMAGE_ROWS ->
+                            legacy;
+                    case SEVERAL_STAGES, EXTENDED_SAMPLING, GROWING_RESERVATIONS, LAZY_TABLES ->
+                            false;
                 });
         return missing;
     }
