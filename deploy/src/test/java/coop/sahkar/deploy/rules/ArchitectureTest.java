@@ -207,6 +207,7 @@ class ArchitectureTest {
                     "coop.sahkar.worker.draft.DraftModel",
                     "coop.sahkar.worker.engine.StageWarmup",
                     "coop.sahkar.worker.engine.StageEngine",
+                    "coop.sahkar.worker.llama.ComputeThreads",
                     "coop.sahkar.model.hub.HubClient",
                     "coop.sahkar.worker.peers.GrpcPinger",
                     "coop.sahkar.model.store.publish.RemoteModel");

@@ -4,6 +4,7 @@ import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
@@ -40,6 +41,7 @@ public final class MachineLock implements AutoCloseable {
 
     private final FileChannel file;
     private final Duration maxWait;
+    private final Time time;
 
     /** Waits in the caller's place, because a file lock has no timeout. */
     private final ExecutorService waiter =
@@ -48,17 +50,19 @@ public final class MachineLock implements AutoCloseable {
 
     private Future<?> waiting = CompletableFuture.completedFuture(null);
 
-    MachineLock(Path path, Duration maxWait) throws IOException {
+    MachineLock(Path path, Duration maxWait, Time time) throws IOException {
+        this.time = time;
         this.file = FileChannel.open(path, CREATE, WRITE, NOFOLLOW_LINKS);
         this.maxWait = maxWait;
     }
 
     /** Opens the lock of this user's workers that run on the same processors; null on failure. */
-    public static @Nullable MachineLock open() {
+    public static @Nullable MachineLock open(Time time) {
         try {
             int key = (System.getProperty("user.name") + allowedProcessors()).hashCode();
             String name = "sahkar-cores-%08x.lock".formatted(key);
-            return new MachineLock(Path.of(System.getProperty("java.io.tmpdir"), name), MAX_WAIT);
+            return new MachineLock(
+                    Path.of(System.getProperty("java.io.tmpdir"), name), MAX_WAIT, time);
         } catch (IOException e) {
             LOG.debug("cannot take turns with other workers: {}", e.toString());
             return null;
@@ -90,8 +94,14 @@ public final class MachineLock implements AutoCloseable {
         }
         CompletableFuture<@Nullable FileLock> granted = new CompletableFuture<>();
         waiting = waiter.submit(() -> await(granted));
-        FileLock turn =
-                granted.completeOnTimeout(null, maxWait.toNanos(), TimeUnit.NANOSECONDS).join();
+        Future<?> timeout =
+                time.timer()
+                        .schedule(
+                                () -> granted.complete(null),
+                                maxWait.toNanos(),
+                                TimeUnit.NANOSECONDS);
+        FileLock turn = granted.join();
+        timeout.cancel(false);
         if (turn != null) {
             waiting = CompletableFuture.completedFuture(null);
         }

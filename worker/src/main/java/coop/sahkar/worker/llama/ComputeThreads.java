@@ -21,6 +21,8 @@ import org.jspecify.annotations.Nullable;
  * model {@linkplain LlamaModel#computeOn uses} it. Thread-safe.
  */
 public final class ComputeThreads {
+    private static final Time HARDWARE = Time.system();
+
     private final OperatingSystemMXBean system =
             ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
     private final ReentrantLock turn = new ReentrantLock(true);
@@ -66,7 +68,7 @@ public final class ComputeThreads {
         try {
             if (models == 0) {
                 pool = calls.create(threads);
-                machineLock = needsWholeMachine && threads > 1 ? MachineLock.open() : null;
+                machineLock = needsWholeMachine && threads > 1 ? MachineLock.open(HARDWARE) : null;
             }
             models++;
         } finally {
@@ -94,7 +96,7 @@ public final class ComputeThreads {
         FileLock machineTurn = null;
         turn.lock();
         try {
-            int count = tuner.threads(Time.system().nanoTime());
+            int count = tuner.threads(HARDWARE.nanoTime());
             // With fewer threads, other workers fit beside this one.
             machineTurn = count == threads ? acquireMachine() : null;
             calls.use(context, pool, count);
@@ -135,9 +137,9 @@ public final class ComputeThreads {
 
     private int measure(IntSupplier decode) {
         long startCpuNanos = system.getProcessCpuTime();
-        long startNanos = Time.system().nanoTime();
+        long startNanos = HARDWARE.nanoTime();
         int result = decode.getAsInt();
-        long endNanos = Time.system().nanoTime();
+        long endNanos = HARDWARE.nanoTime();
         tuner.onBatch(endNanos - startNanos, system.getProcessCpuTime() - startCpuNanos, endNanos);
         return result;
     }

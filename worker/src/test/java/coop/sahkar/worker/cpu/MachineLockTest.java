@@ -2,6 +2,7 @@ package coop.sahkar.worker.cpu;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.time.Time;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.nio.channels.FileLock;
@@ -19,7 +20,8 @@ class MachineLockTest {
     /** Another worker, which takes a turn and keeps it until it is killed. */
     static final class Holder {
         static void main(String[] arguments) throws IOException {
-            try (MachineLock lock = new MachineLock(Path.of(arguments[0]), FOREVER)) {
+            try (MachineLock lock =
+                    new MachineLock(Path.of(arguments[0]), FOREVER, Time.system())) {
                 System.out.println(lock.acquire() != null);
                 var _ = System.in.read();
             }
@@ -40,12 +42,13 @@ class MachineLockTest {
                         .start();
         try (BufferedReader output = holder.inputReader()) {
             assertThat(output.lines().anyMatch("true"::equals)).isTrue();
-            try (MachineLock impatient = new MachineLock(file, Duration.ofMillis(1))) {
+            try (MachineLock impatient =
+                    new MachineLock(file, Duration.ofMillis(1), Time.system())) {
                 assertThat(impatient.acquire()).isNull();
                 assertThat(impatient.acquire()).isNull();
             }
 
-            try (MachineLock patient = new MachineLock(file, FOREVER)) {
+            try (MachineLock patient = new MachineLock(file, FOREVER, Time.system())) {
                 CompletableFuture<Void> killed =
                         CompletableFuture.runAsync(holder::destroyForcibly);
                 FileLock turn = patient.acquire();
