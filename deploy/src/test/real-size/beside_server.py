@@ -177,6 +177,15 @@ def together(address, tokens, models=("a",) * SLOTS):
     )
 
 
+def busy(address, tokens):
+    """One request beside another program that keeps one core busy."""
+    with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as owner:
+        try:
+            return one(address, tokens)
+        finally:
+            owner.kill()
+
+
 def two_models(address, tokens):
     in_turn = statistics.harmonic_mean(
         [together(address, tokens, [model]) for model in "ab"]
@@ -184,10 +193,25 @@ def two_models(address, tokens):
     return in_turn / together(address, tokens, "ab")
 
 
-CASES = {"one": one, "prefill": prefill, "sixteen": together}
+CASES = {"one": one, "prefill": prefill, "sixteen": together, "busy": busy}
+
+
+def compare(case, addresses, options):
+    samples = {name: [] for name in addresses}
+    for _ in range(options.rounds):
+        for name, speeds in samples.items():
+            speeds.append(CASES[case](addresses[name], options.tokens))
+    for name, speeds in samples.items():
+        ratios = [ours / its for ours, its in zip(speeds, samples[PEER])]
+        print(
+            f"{case:8} {name:15} {statistics.median(speeds):6.1f} tokens/s",
+            f"{statistics.median(ratios):5.2f} ({min(ratios):.2f} to {max(ratios):.2f})",
+            flush=True,
+        )
 
 
 def measure(servers, options):
+    print("Starting the servers, which takes a few minutes ...", file=sys.stderr)
     addresses = {PEER: servers.llama_server()}
     if options.rpc:
         addresses["RPC, 3 servers"] = servers.rpc(3)
@@ -195,17 +219,8 @@ def measure(servers, options):
         addresses[f"pool of {count}"] = servers.pool(count, "ab" if count == 1 else "a")
     for address in addresses.values():
         together(address, options.tokens, "aaaa")
-    samples = {(case, name): [] for case in options.cases for name in addresses}
-    for number in range(options.rounds):
-        print(f"round {number + 1} of {options.rounds}", file=sys.stderr)
-        for (case, name), speeds in samples.items():
-            speeds.append(CASES[case](addresses[name], options.tokens))
-    for (case, name), speeds in samples.items():
-        ratios = [ours / its for ours, its in zip(speeds, samples[case, PEER])]
-        print(
-            f"{case:8} {name:15} {statistics.median(speeds):6.1f} tokens/s",
-            f"{statistics.median(ratios):5.2f} ({min(ratios):.2f} to {max(ratios):.2f})",
-        )
+    for case in options.cases:
+        compare(case, addresses, options)
     if single := addresses.get("pool of 1"):
         complete(single, story(), options.tokens, "b")
         times = [two_models(single, options.tokens) for _ in range(options.rounds)]

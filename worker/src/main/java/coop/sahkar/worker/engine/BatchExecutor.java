@@ -62,7 +62,7 @@ final class BatchExecutor {
                         doneNanos,
                         nanoClock.getAsLong());
                 output.toSelf().forEach(message -> core.accept(message, doneNanos));
-core.emitTokens();
+                core.emitTokens();
             }
         } finally {
             meter.markIdle();

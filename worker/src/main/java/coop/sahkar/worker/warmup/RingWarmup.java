@@ -52,7 +52,7 @@ import java.util.function.LongSupplier;
  * slower, which would delay every token of the first requests.
  */
 public final class RingWarmup {
-    /** After this many tokens, the JIT has optimized nearly all of that code. */
+    /** After this many tokens, the JIT has compiled nearly all of that code. */
     private static final int WARMUP_TOKENS = 1_500;
 
     private static final long MAX_NANOS = TimeUnit.MILLISECONDS.toNanos(1_500);
