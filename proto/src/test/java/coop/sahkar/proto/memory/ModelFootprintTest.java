@@ -46,7 +46,7 @@ class ModelFootprintTest {
     void aSlidingWindowDoesNotGrowWithTheContext() {
         long bytes = SLIDING.cacheBytes(FIRST, 131_072, KvMode.F16);
 
-        assertThat(bytes).isBetween(SLIDING.maxSequences(131_072) * 1024 * KV, 257L << 20);
+        assertThat(bytes).isBetween(SLIDING.maxSequences(131_072) * 1024L * KV, 257L << 20);
         assertThat(SLIDING.cacheBytes(FIRST, 262_144, KvMode.F16)).isEqualTo(bytes);
         assertThat(SLIDING.cacheBytes(FIRST, 2048, KvMode.F16)).isEqualTo(2048 * KV);
     }
@@ -62,6 +62,6 @@ class ModelFootprintTest {
     @CsvSource({"4096, 1", "65536, 2", "262144, 4", "1048576, 5"})
     void aHybridsSessionsFollowFromItsCache(int cells, int sessions) {
         assertThat(HYBRID.maxSequences(cells)).isEqualTo(sessions);
-        assertThat(HYBRID.cacheBytes(FIRST, cells, KvMode.F16)).isEqualTo(sessions * 3 * STATE);
+        assertThat(HYBRID.cacheBytes(FIRST, cells, KvMode.F16)).isEqualTo(sessions * 3L * STATE);
     }
 }

@@ -96,10 +96,8 @@ public final class ComputeThreads {
         FileLock machineTurn = null;
         turn.lock();
         try {
-            int count = tuner.threads(HARDWARE.nanoTime());
-            // With fewer threads, other workers fit beside this one.
-            machineTurn = count == threads ? acquireMachine() : null;
-            calls.use(context, pool, count);
+            machineTurn = acquireMachine();
+            calls.use(context, pool, tuner.threads(HARDWARE.nanoTime()));
             return threads == 1 ? decode.getAsInt() : measure(decode);
         } finally {
             MachineLock.release(machineTurn);
