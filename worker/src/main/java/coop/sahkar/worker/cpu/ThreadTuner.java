@@ -12,16 +12,14 @@ import java.util.function.DoubleSupplier;
  * with fewer threads.
  */
 public final class ThreadTuner {
-    /**
-     * Batches are judged together until they fill this, since CPU time has ticks of 10 to 16 ms.
-     */
-    static final long WINDOW_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+    /** Batches are judged together until they fill this, so that a short burst costs no thread. */
+    static final long WINDOW_NANOS = TimeUnit.MILLISECONDS.toNanos(750);
 
     static final long MIN_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
     static final long MAX_RETRY_NANOS = TimeUnit.SECONDS.toNanos(32);
 
-    /** With this much of a core missing, two threads are hardly faster than one. */
-    private static final double MISSING_CORES = 0.4;
+    /** The share of a core that threads miss on an idle machine, while they wake up. */
+    private static final double USUAL_LOSS = 0.3;
 
     private final int maxThreads;
     private final DoubleSupplier freeProcessors;
@@ -69,7 +67,7 @@ public final class ThreadTuner {
         windowCpuNanos = 0;
         // Threads also sleep while a GPU or a disk works, and other workers may take turns with us.
         double available = Math.max(obtained, free);
-        if (threads > 1 && threads - available > MISSING_CORES) {
+        if (threads > 1 && !isEnough(available, threads)) {
             if (threads == maxThreads) {
                 retryAtNanos = nowNanos + Math.max(retryNanos, 4 * nanos);
                 retryNanos = Math.min(2 * retryNanos, MAX_RETRY_NANOS);
@@ -77,6 +75,13 @@ public final class ThreadTuner {
             threads = Math.max(1, (int) available);
         } else if (threads == maxThreads) {
             retryNanos = MIN_RETRY_NANOS;
+        } else if (isEnough(free, maxThreads)) {
+            retryAtNanos = nowNanos;
         }
+    }
+
+    /** All threads wait for the one that lacks a core, so each loses what that one misses. */
+    private static boolean isEnough(double processors, int threads) {
+        return threads - processors <= USUAL_LOSS + (1 - USUAL_LOSS) / threads;
     }
 }

@@ -49,13 +49,13 @@ public final class ComputeThreads {
     }
 
     /**
-     * Limits how long OpenMP's threads spin, to about a third of a millisecond. By default they
-     * keep a core for milliseconds after a batch, which the next stage on this machine needs; and
-     * they hardly spin at all once two Java threads have computed. Call before llama.cpp is loaded.
+     * Limits how long OpenMP's threads spin, to about a millisecond. By default they keep a core
+     * for milliseconds after a batch, which the next stage on this machine needs; and they hardly
+     * spin at all once two Java threads have computed. Call before llama.cpp is loaded.
      */
     static void configureOpenMp() {
         NativeEnvironment.setDefault("OMP_WAIT_POLICY", "active");
-        NativeEnvironment.setDefault("GOMP_SPINCOUNT", "10000");
+        NativeEnvironment.setDefault("GOMP_SPINCOUNT", "40000");
     }
 
     private double freeProcessors() {

@@ -17,7 +17,9 @@ class ThreadTunerTest {
     @ParameterizedTest(name = "{0}")
     @CsvSource({
         "an idle machine, 8, 7.9, 8, 8",
-        "an owner with one busy thread, 2, 1.5, 1, 1",
+        "an owner with one busy thread, 2, 1.3, 1, 1",
+        "an owner with one busy thread of many, 8, 7.5, 7, 7",
+        "other workers that compile their code, 2, 1.5, 0.5, 2",
         "an owner who takes half, 8, 4.2, 4, 4",
         "an owner who takes nearly all, 8, 0.3, 0.1, 1",
         "threads that wait for a GPU, 8, 3, 7.8, 8",
@@ -35,10 +37,10 @@ class ThreadTunerTest {
         ThreadTuner tuner = new ThreadTuner(4, () -> free);
         free = 2;
         int batches = (int) (10 * MAX_RETRY_NANOS / BATCH_NANOS);
-        assertThat(countWithAllThreads(tuner, batches)).isBetween(10, batches / 50);
+        assertThat(countWithAllThreads(tuner, batches)).isBetween(10, batches / 25);
 
         free = 4;
-        countWithAllThreads(tuner, batches / 10);
+        countWithAllThreads(tuner, (int) (WINDOW_NANOS / BATCH_NANOS));
         assertThat(countWithAllThreads(tuner, batches)).isEqualTo(batches);
     }
 
