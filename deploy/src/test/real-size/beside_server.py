@@ -25,7 +25,6 @@ from pool import SetupError, wait_for
 WORDS = ["river", "stone", "market", "window", "garden", "letter", "engine", "winter"]
 SLOTS = 16
 PEER = "llama-server"
-TWO_MODELS = "two models at once, times in turn"
 rng = random.Random(1)
 
 
@@ -153,7 +152,8 @@ def words(count):
 
 
 def story():
-    return f"{words(3)}. Here is a long story about these three things. Once"
+    """A prompt that starts unlike others, so that no server has a part of it cached."""
+    return f"{rng.randrange(10**3)} {words(3)}. Here is a long story about these three things. Once"
 
 
 def one(address, tokens):
@@ -178,10 +178,11 @@ def together(address, tokens, models=("a",) * SLOTS):
 
 
 def busy(address, tokens):
-    """One request beside another program that keeps one core busy."""
+    """One request's speed beside a program that keeps a core busy, relative to alone."""
+    alone = one(address, tokens)
     with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as owner:
         try:
-            return one(address, tokens)
+            return one(address, tokens) / alone
         finally:
             owner.kill()
 
@@ -193,7 +194,11 @@ def two_models(address, tokens):
     return in_turn / together(address, tokens, "ab")
 
 
-CASES = {"one": one, "prefill": prefill, "sixteen": together, "busy": busy}
+CASES = {"one": one, "prefill": prefill, "sixteen": together}
+ONE_WORKER_CASES = {
+    "two models at once, times their time in turn": two_models,
+    "beside a busy core, times the speed alone": busy,
+}
 
 
 def compare(case, addresses, options):
@@ -223,8 +228,9 @@ def measure(servers, options):
         compare(case, addresses, options)
     if single := addresses.get("pool of 1"):
         complete(single, story(), options.tokens, "b")
-        times = [two_models(single, options.tokens) for _ in range(options.rounds)]
-        print(f"{TWO_MODELS}: {statistics.median(times):.2f}")
+        for label, case in ONE_WORKER_CASES.items():
+            ratios = [case(single, options.tokens) for _ in range(options.rounds)]
+            print(f"{label}: {statistics.median(ratios):.2f}", flush=True)
 
 
 def main():
@@ -239,7 +245,7 @@ def main():
     )
     parser.add_argument("--rpc", action="store_true", help="add ggml-rpc-server")
     parser.add_argument("--workers", type=int, nargs="+", default=[1, 3])
-    parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
+    parser.add_argument("--cases", nargs="*", choices=CASES, default=list(CASES))
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--memory", default="4G", help="what each worker lends")
     parser.add_argument(
