@@ -10,7 +10,6 @@ import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
@@ -54,9 +53,8 @@ class ComputeThreadsTest {
                     @Override
                     public MemorySegment encode(RgbImage image, int tile, Arena arena) {
                         stage.start();
-                        await().atMost(Duration.ofMinutes(2))
-                                .until(() ->
-                                        batch.isDone() || stage.getState() == Thread.State.WAITING);
+                        await().until(() ->
+                                batch.isDone() || stage.getState() == Thread.State.WAITING);
                         assertThat(batch).isNotDone();
                         return MemorySegment.NULL;
                     }

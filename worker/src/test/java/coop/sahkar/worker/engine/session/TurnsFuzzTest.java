@@ -573,11 +573,8 @@ class TurnsFuzzTest {
         ring.prunes = seed % 4 == 1;
         ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
         ring.distant = seed % 3 == 1;
-        List<Long> offloadSizes =
-                List.of(
-                        8L,
-                        PrefixCache.MIN_BYTES / (1 + random.nextInt(200)),
-                        TOO_LARGE_TO_OFFLOAD);
+        long fitsPartly = PrefixCache.MIN_BYTES / (1 + random.nextInt(200));
+        List<Long> offloadSizes = List.of(8L, fitsPartly, TOO_LARGE_TO_OFFLOAD);
         ring.withOffloadBytes(offloadSizes.get(random.nextInt(3)));
         ring.cacheDiskBytes = seed % 5L * PrivateFile.PAGE_BYTES;
         ring.logs(logBytes, seed % 2 * 40, 160);
