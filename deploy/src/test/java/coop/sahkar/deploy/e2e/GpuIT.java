@@ -70,7 +70,7 @@ class GpuIT {
                             "--llama",
                             llama.toString(),
                             "--vram",
-                            "100M",
+                            "240M", // each card needs about 90 MiB of buffers
                             "--gpu-cards",
                             "vulkan0, Vulkan1, Voodoo");
             pool.awaitPresent(1);
