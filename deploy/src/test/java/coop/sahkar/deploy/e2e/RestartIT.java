@@ -128,7 +128,8 @@ class RestartIT {
         String id =
                 pool().run("vote", "propose", "--why", "cheaper", "--key", keys.getFirst(), change)
                         .strip();
-        keys.forEach(key -> pool().run("vote", "yes", id, "--key", key));
+        // Two of three decide, so the vote could end before a third ballot.
+        keys.subList(0, 2).forEach(key -> pool().run("vote", "yes", id, "--key", key));
         await("the votes to be counted").until(() -> pool().run("vote").contains("adopted"));
 
         pool().coordinator().kill();
