@@ -93,6 +93,28 @@ public record ModelFootprint(
     private static final int Q8_BLOCK_BYTES = 34;
     private static final int F16_BLOCK_BYTES = 64;
 
+    /** The footprint of a model without a table that stays on disk. */
+    public ModelFootprint(
+            LayerBytes blockBytes,
+            long embeddingBytes,
+            long outputBytes,
+            boolean tied,
+            long sharedBytes,
+            long keyValueBytes,
+            ShardBuffers buffers,
+            MemoryProfile profile) {
+        this(
+                blockBytes,
+                embeddingBytes,
+                0,
+                outputBytes,
+                tied,
+                sharedBytes,
+                keyValueBytes,
+                buffers,
+                profile);
+    }
+
     /** The footprint of a model without a tokenizer whose layers all have the same KV cache. */
     public ModelFootprint(
             List<Long> blockBytes,
