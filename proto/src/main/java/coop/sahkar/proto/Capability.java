@@ -25,7 +25,9 @@ public enum Capability {
     /** Its heads can load a projector. */
     IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy),
     /** Its memory formula leaves out the embedding tables that llama.cpp reads from disk. */
-    LAZY_TABLES("embedding tables on disk", "upgrade it");
+    LAZY_TABLES("embedding tables on disk", "upgrade it"),
+    /** It downloads shards that it is not yet told to load. */
+    PREFETCH("downloads ahead of a change", "upgrade it");
 
     private final String description;
     private final String remedy;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -109,6 +110,11 @@ public final class PlacementController {
      */
     public Set<String> draining() {
         return draining;
+    }
+
+    /** Returns the shards that each worker should download ahead of a change, by worker id. */
+    public SortedMap<String, List<HeldShard>> prefetches() {
+        return plan == null ? Collections.emptySortedMap() : plan.prefetches();
     }
 
     /** Returns the number of plans made so far. */

@@ -296,7 +296,8 @@ public final class WorkerNode implements AutoCloseable {
             case ENCODERS -> LlamaEncoder.isSupportedBy(library);
             case V09_MODELS -> library.isAtLeast(LlamaRelease.V0_9);
             case IMAGE_ENCODER -> LlamaProjector.unavailableReason(library).isEmpty();
-            case SEVERAL_STAGES, EXTENDED_SAMPLING, GROWING_RESERVATIONS, LAZY_TABLES -> true;
+            case SEVERAL_STAGES, EXTENDED_SAMPLING, GROWING_RESERVATIONS, LAZY_TABLES, PREFETCH ->
+                    true;
         };
     }
 
