@@ -1,9 +1,13 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import java.util.Arrays;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
@@ -59,6 +63,35 @@ public abstract sealed class AdminServiceBase
     /** Proposes a command in the caller's name, for the public record. */
     final void act(Caller caller, Command command) {
         propose(caller.actor(unixMillis.getAsLong()).attribute(command, log.state()));
+    }
+
+    /**
+     * Refuses an alias of several embedding models or rerankers. This is no rule of the state
+     * machine, because logs with such an alias must still replay.
+     */
+    final void requireValidAlias(String setting, String value) {
+        if (!setting.startsWith("aliases.")) {
+            return;
+        }
+        PoolState state = log.state();
+        for (ModelTask task : List.of(ModelTask.EMBEDDING, ModelTask.RERANKING)) {
+            List<String> names =
+                    Arrays.stream(value.split(",", -1))
+                            .flatMap(name -> state.modelsNamed(name).stream())
+                            .distinct()
+                            .filter(model -> ModelTask.of(model.manifest()) == task)
+                            .map(model -> model.manifest().name())
+                            .toList();
+            if (names.size() > 1) {
+                throw new AccountService.RefusedException(
+                        AccountService.Reason.INVALID,
+                        "The %s of %s are not comparable, so one cannot stand in for another; list only one of them in %s."
+                                .formatted(
+                                        task == ModelTask.EMBEDDING ? "embeddings" : "scores",
+                                        String.join(" and ", names),
+                                        setting));
+            }
+        }
     }
 
     /** Returns sixteen random hex digits. */

@@ -106,6 +106,7 @@ public final class AssemblyService extends AdminServiceBase {
                                         change.name(),
                                         PolicySettings.normalize(change.name(), change.value())))
                         .toList();
+        changes.forEach(change -> requireValidAlias(change.name(), change.value()));
         Proposal proposal =
                 new Proposal(
                         "p-" + randomId().substring(0, PROPOSAL_ID_LENGTH),

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestBody;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
@@ -21,6 +22,7 @@ import coop.sahkar.coordinator.gateway.ollama.OllamaModels;
 import coop.sahkar.coordinator.gateway.ollama.OllamaService;
 import coop.sahkar.coordinator.gateway.openai.EmbeddingRequest;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
+import coop.sahkar.coordinator.state.ModelTask;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Base64;
@@ -78,10 +80,9 @@ final class EmbeddingService extends JsonService {
                                     .models()
                                     .parseWithDefaultModel(httpRequest.content().array());
             String name = ollama ? OllamaService.modelName(fields) : fields.text("model", "");
-            String model =
-                    ollama
-                            ? OllamaModels.find(inference.runner().models(), name).getModelId()
-                            : name;
+            ModelResolver models = inference.runner().models();
+            String fixed = models.resolveFixed(name, task -> task != ModelTask.RERANKING);
+            String model = ollama ? OllamaModels.find(models, fixed).getModelId() : fixed;
             String legacyField = ollama ? "prompt" : "content";
             boolean llama = format == Format.LLAMA || (!ollama && fields.has(legacyField));
             if (format != Format.OLLAMA && !fields.has("input")) {
@@ -101,7 +102,7 @@ final class EmbeddingService extends JsonService {
                                     : result -> openAiResponse(result, request.base64());
             Caller caller = Callers.of(context);
             boolean truncate = fields.flag("truncate", ollama);
-            if (inference.runner().models().isEncoder(model)) {
+            if (models.isEncoder(model)) {
                 return embed(request.forEncoder(truncate), caller, formatter);
             }
             if (!truncate) {

@@ -268,13 +268,10 @@ public final class Gateway implements AutoCloseable {
         RateLimiter rateLimiter = new RateLimiter(pool);
         Requesters requesters = new Requesters(pool, options, visibility);
         ChatImages images = new ChatImages(runner);
-        mountApi(
-                builder,
-                pool,
+        CompletionDispatcher dispatcher =
                 new CompletionDispatcher(
-                        runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility),
-                metrics,
-                visibility);
+                        runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility);
+        mountApi(builder, pool, dispatcher, metrics, visibility);
         mount(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
         mountPool(builder, new PoolRoutes(poolMonitor));
         mountAdmin(builder, pool, options, tools, visibility);
@@ -283,7 +280,7 @@ public final class Gateway implements AutoCloseable {
                 pool,
                 new GrpcAccessInterceptor(requesters, metrics::recordRefusedPeer),
                 certificates,
-                new GenerationService(runner, metrics, rateLimiter, images));
+                new GenerationService(runner, metrics, rateLimiter, images, dispatcher.aliases()));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(new HttpAccessInterceptor(requesters));

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
+import coop.sahkar.coordinator.gateway.request.AliasSelector;
 import coop.sahkar.coordinator.gateway.request.GrpcResponseFormat;
 import coop.sahkar.coordinator.gateway.request.ToolCallHistory;
 import coop.sahkar.coordinator.limits.Workload;
@@ -57,13 +58,16 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final RateLimiter rateLimiter;
     private final TokenizerClient heads;
     private final ChatImages images;
+    private final AliasSelector aliases;
 
     GenerationService(
             GenerationRunner runner,
             GatewayMetrics metrics,
             RateLimiter rateLimiter,
-            ChatImages images) {
+            ChatImages images,
+            AliasSelector aliases) {
         this.images = images;
+        this.aliases = aliases;
         this.runner = runner;
         this.metrics = metrics;
         this.rateLimiter = rateLimiter;
@@ -167,9 +171,10 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             StreamListener listener) {
         try {
             var _ =
-                    withPixels(
+                    prepare(
                                     ServiceRequestContext.current(),
-                                    GrpcResponseFormat.withGrammar(request))
+                                    GrpcResponseFormat.withGrammar(request),
+                                    caller)
                             .thenAccept(decoded -> start(decoded, caller, deadline, listener))
                             .exceptionally(thrown -> {
                                 listener.refuse(problem(thrown));
@@ -178,6 +183,13 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         } catch (InvalidRequestException refused) {
             listener.refuse(refused.problem());
         }
+    }
+
+    /** Selects an alias's model, and decodes the images for it. */
+    private CompletableFuture<GenerateRequest> prepare(
+            ServiceRequestContext context, GenerateRequest request, Caller caller) {
+        return aliases.select(request, caller)
+                .thenCompose(selected -> withPixels(context, selected));
     }
 
     private CompletableFuture<GenerateRequest> withPixels(
@@ -250,7 +262,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         if (problem != null) {
             return CompletableFuture.completedFuture(countFailure(problem));
         }
-        return withPixels(context, request).thenCompose(decoded -> count(decoded, caller));
+        return prepare(context, request, caller).thenCompose(decoded -> count(decoded, caller));
     }
 
     private CompletableFuture<CountTokensReply> count(GenerateRequest request, Caller caller) {

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.base.ApiKeyFormat;
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
@@ -120,6 +121,14 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     /** The names of the published models. */
     volatile List<String> names;
 
+    volatile Map<String, List<String>> aliases = Map.of();
+
+    /** Transforms each model's default status. */
+    volatile UnaryOperator<ModelStatus.Builder> modelStatus = UnaryOperator.identity();
+
+    /** Replaces {@link #task} for the models with these names. */
+    volatile Map<String, ModelTask> tasks = Map.of();
+
     /** Transforms the default pool status. */
     volatile UnaryOperator<PoolStatus> status;
 
@@ -161,6 +170,9 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         sessionCacheMillis = 0;
         sunsetAtMillis = 0;
         names = List.of(NAME);
+        aliases = Map.of();
+        modelStatus = UnaryOperator.identity();
+        tasks = Map.of();
         status = UnaryOperator.identity();
     }
 
@@ -324,14 +336,17 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     }
 
     private ModelStatus model(String name) {
-        return ModelStatus.newBuilder()
-                .setModelId(MODEL.replace(NAME, name))
-                .setName(name)
-                .setContextLength(512)
-                .setReady(true)
-                .setHolders(1)
-                .setPublishedAtMillis(1_700_000_000_000L)
-                .setGoneAtMillis(sunsetAtMillis)
+        return modelStatus
+                .apply(
+                        ModelStatus.newBuilder()
+                                .setEncoder(task(name) != ModelTask.GENERATION)
+                                .setModelId(MODEL.replace(NAME, name))
+                                .setName(name)
+                                .setContextLength(512)
+                                .setReady(true)
+                                .setHolders(1)
+                                .setPublishedAtMillis(1_700_000_000_000L)
+                                .setGoneAtMillis(sunsetAtMillis))
                 .build();
     }
 
@@ -373,12 +388,21 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
 
     @Override
     public ModelTask task(String modelId) {
-        return task;
+        return tasks.getOrDefault(ModelNames.of(modelId), task);
+    }
+
+    @Override
+    public Map<String, List<String>> aliases() {
+        return aliases;
     }
 
     @Override
     public int contextLength(String model) {
-        return model.equals(MODEL) || model.equals(NAME) ? contextLength : 0;
+        return model.equals(MODEL)
+                        || model.equals(NAME)
+                        || (!aliases.isEmpty() && !modelsNamed(model).isEmpty())
+                ? contextLength
+                : 0;
     }
 
     @Override

@@ -39,8 +39,12 @@ public final class AnthropicService extends JsonService {
     }
 
     private OpenAiRequest read(JsonFields fields, ServiceRequestContext context) {
-        return AnthropicRequests.read(
-                fields, RequestIds.of(context), random.nextLong(1, Long.MAX_VALUE));
+        return dispatcher
+                .aliases()
+                .select(
+                        AnthropicRequests.read(
+                                fields, RequestIds.of(context), random.nextLong(1, Long.MAX_VALUE)),
+                        Callers.of(context));
     }
 
     @Override

@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.request.AliasSelector;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.InfillPrompter;
@@ -40,6 +41,7 @@ public final class CompletionDispatcher {
     private final boolean exposeRoutes;
     private final VisibilityPolicy viewers;
     private final InfillPrompter fillIn;
+    private final AliasSelector aliases;
     private final ContextTruncator truncator;
 
     public CompletionDispatcher(
@@ -56,6 +58,7 @@ public final class CompletionDispatcher {
         this.exposeRoutes = exposeRoutes;
         this.viewers = viewers;
         this.fillIn = new InfillPrompter(new TokenizerClient(runner));
+        this.aliases = new AliasSelector(runner, fillIn);
         this.truncator = new ContextTruncator(runner);
     }
 
@@ -90,6 +93,10 @@ public final class CompletionDispatcher {
 
     public ChatImages images() {
         return images;
+    }
+
+    public AliasSelector aliases() {
+        return aliases;
     }
 
     public RateLimiter rateLimiter() {

@@ -3,12 +3,14 @@ package coop.sahkar.coordinator.gateway.core;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /**
@@ -37,21 +39,53 @@ public final class ModelResolver {
 
     /** Returns the models that match a name: none, one, or several with the same name. */
     public List<ModelStatus> find(String name) {
-        List<ModelStatus> found = findInPool(name);
-        if (!found.isEmpty()) {
-            return found;
-        }
-        return aliases.entrySet().stream()
-                .filter(alias -> matches(alias.getKey(), name))
-                .findFirst()
-                .map(alias -> findInPool(alias.getValue()))
-                .orElse(List.of());
+        return findInPool(expandPattern(name));
     }
 
     /**
-     * Parses a request body. An alias of the policy is replaced with its model, so that the
-     * response names that. If the body names no model, it gets the alias {@code default} or the
-     * pool's only model, as clients of single-model servers expect.
+     * Returns the target of this coordinator's first matching pattern, unless the pool knows the
+     * name.
+     */
+    private String expandPattern(String name) {
+        return aliases.entrySet().stream()
+                .filter(alias -> matches(alias.getKey(), name))
+                .findFirst()
+                .filter(_ -> findInPool(name).isEmpty())
+                .map(Map.Entry::getValue)
+                .orElse(name);
+    }
+
+    /**
+     * Returns the model names that a requested name stands for; empty unless it is an alias of the
+     * policy.
+     */
+    public List<String> aliasModels(String name) {
+        if (pool.aliases().isEmpty()) {
+            return List.of();
+        }
+        String alias = expandPattern(name);
+        List<String> names = listedBy(alias);
+        return names.isEmpty() || pool.modelsNamed(alias).isEmpty() ? names : List.of();
+    }
+
+    private List<String> listedBy(String alias) {
+        return pool.aliases()
+                .getOrDefault(ModelNames.stripLatestTag(alias).toLowerCase(Locale.ROOT), List.of());
+    }
+
+    /** Returns the published models with these names, in order, without the withdrawn ones. */
+    public List<ModelStatus> published(List<String> names) {
+        return names.stream()
+                .flatMap(name -> pool.modelsNamed(name).stream())
+                .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
+                .toList();
+    }
+
+    /**
+     * Parses a request body. An alias of the policy with one model is replaced with that model, so
+     * that the response names it; one with several is left to {@code AliasSelector}. If the body
+     * names no model, it gets the alias {@code default} or the pool's only model, as clients of
+     * single-model servers expect.
      *
      * @throws InvalidRequestException if no model is named and the pool does not have exactly one
      */
@@ -64,7 +98,8 @@ public final class ModelResolver {
                         ? Optional.empty()
                         : choose(name);
         if (chosen.isPresent()) {
-            fields.object().put("model", shortId(chosen.get()));
+            fields.object()
+                    .put("model", aliasModels(name).size() > 1 ? name : shortId(chosen.get()));
         } else if (requested.isEmpty()) {
             List<String> ids =
                     pool.models().stream()
@@ -95,17 +130,16 @@ public final class ModelResolver {
         return found.isEmpty() ? choose(name).stream().toList() : found;
     }
 
-    /** Returns an alias's first model that can run now; if none can, its first one, to say why. */
+    /**
+     * Returns an alias's first model that can run now; if none can, its first one, to say why. An
+     * encoder is never substituted.
+     */
     public Optional<ModelStatus> choose(String alias) {
-        String key = ModelNames.stripLatestTag(alias).toLowerCase(Locale.ROOT);
-        List<ModelStatus> listed =
-                pool.aliases().getOrDefault(key, List.of()).stream()
-                        .flatMap(name -> pool.modelsNamed(name).stream())
-                        .filter(model -> !Sunset.isPast(model, pool.time().unixMillis()))
-                        .toList();
+        List<ModelStatus> listed = published(listedBy(alias));
         return listed.stream()
-                .filter(ModelResolver::canRun)
+                .filter(model -> canRun(model) && !model.getEncoder())
                 .findFirst()
+                .filter(_ -> !listed.getFirst().getEncoder())
                 .or(() -> listed.stream().findFirst());
     }
 
@@ -122,6 +156,35 @@ public final class ModelResolver {
             regex.append(regex.isEmpty() ? "" : ".*").append(Pattern.quote(part));
         }
         return Pattern.compile(regex.toString(), Pattern.CASE_INSENSITIVE).matcher(name).matches();
+    }
+
+    /**
+     * Resolves an alias of several models for embeddings or rerank scores. These are comparable
+     * only if one model computes them all, so the choice never depends on which models can run.
+     *
+     * @param suits whether a model with this task serves the request
+     * @return the alias's first model that suits; any other name unchanged
+     * @throws InvalidRequestException if an earlier model, which may have suited, is not published
+     */
+    public String resolveFixed(String name, Predicate<ModelTask> suits) {
+        List<String> names = aliasModels(name);
+        if (names.size() < 2) {
+            return name;
+        }
+        for (String listed : names) {
+            List<ModelStatus> found = published(List.of(listed));
+            if (found.isEmpty()) {
+                throw new InvalidRequestException(
+                        Problem.of(
+                                Problem.Kind.MODEL_NOT_FOUND,
+                                "%s, which this alias lists, is not published, and another model's embeddings or scores would not match. Name a model, or ask the operator to change the alias."
+                                        .formatted(listed)));
+            }
+            if (suits.test(pool.task(found.getFirst().getModelId()))) {
+                return found.size() == 1 ? shortId(found.getFirst()) : listed;
+            }
+        }
+        return names.getFirst();
     }
 
     /** True if the name matches exactly one model, and that is an encoder. */

@@ -61,12 +61,13 @@ public final class LlamaServerService extends JsonService {
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
             boolean infill = ApiPaths.canonical(context.path()).equals(ApiPaths.INFILL);
-            OpenAiRequest request =
+            OpenAiRequest parsed =
                     OpenAiRequest.validated(
                             new JsonFields(toOpenAi(fields, infill)),
                             false,
                             RequestIds.of(context),
                             random.nextLong(1, Long.MAX_VALUE));
+            OpenAiRequest request = dispatcher.aliases().select(parsed, Callers.of(context));
             LlamaServerFormat format = new LlamaServerFormat(request, fields, pool.time());
             return dispatcher.start(request, format, Callers.of(context));
         } catch (InvalidRequestException invalid) {

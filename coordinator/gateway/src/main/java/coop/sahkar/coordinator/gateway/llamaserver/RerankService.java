@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Chat;
@@ -73,7 +74,12 @@ public final class RerankService extends JsonService {
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            String model = fields.text("model", "");
+            String model =
+                    dispatcher
+                            .runner()
+                            .models()
+                            .resolveFixed(
+                                    fields.text("model", ""), task -> task != ModelTask.EMBEDDING);
             String query = fields.text("query");
             if (query == null || query.isEmpty()) {
                 throw new InvalidRequestException(

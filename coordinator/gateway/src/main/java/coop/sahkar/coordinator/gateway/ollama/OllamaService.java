@@ -4,10 +4,12 @@ import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestBody;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
@@ -95,17 +97,28 @@ public final class OllamaService extends JsonService {
         if (OllamaRequests.isLoadOnly(fields, operation == Operation.CHAT)) {
             return load(fields, model, Callers.of(context));
         }
+        Caller caller = Callers.of(context);
+        ModelResolver models = dispatcher.runner().models();
+        String name = modelName(fields);
         OpenAiRequest request =
-                OllamaRequests.read(
-                        fields,
-                        operation == Operation.CHAT,
-                        model.getModelId(),
-                        RequestIds.of(context),
-                        random.nextLong(1, Long.MAX_VALUE));
+                dispatcher
+                        .aliases()
+                        .select(
+                                OllamaRequests.read(
+                                        fields,
+                                        operation == Operation.CHAT,
+                                        models.aliasModels(name).size() > 1
+                                                ? name
+                                                : model.getModelId(),
+                                        RequestIds.of(context),
+                                        random.nextLong(1, Long.MAX_VALUE)),
+                                caller);
         OllamaFormat format =
                 new OllamaFormat(
-                        operation == Operation.CHAT, model.getName(), request.callRules(), time);
-        Caller caller = Callers.of(context);
+                        operation == Operation.CHAT,
+                        ModelNames.of(request.generate().getModel()),
+                        request.callRules(),
+                        time);
         return OllamaRequests.allowsTruncation(fields)
                 ? dispatcher.startTruncating(request, format, caller)
                 : dispatcher.start(request, format, caller);

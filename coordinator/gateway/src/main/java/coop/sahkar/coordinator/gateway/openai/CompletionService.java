@@ -113,11 +113,15 @@ public final class CompletionService extends JsonService {
     }
 
     private OpenAiRequest read(ServiceRequestContext context, byte[] body, long seed) {
-        return OpenAiRequest.validated(
-                dispatcher.runner().models().parseWithDefaultModel(body),
-                chat,
-                RequestIds.of(context),
-                seed);
+        return dispatcher
+                .aliases()
+                .select(
+                        OpenAiRequest.validated(
+                                dispatcher.runner().models().parseWithDefaultModel(body),
+                                chat,
+                                RequestIds.of(context),
+                                seed),
+                        Callers.of(context));
     }
 
     /** Returns the generation request whose prompt tokens are to be counted. */

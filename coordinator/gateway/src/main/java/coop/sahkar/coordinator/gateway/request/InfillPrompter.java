@@ -78,6 +78,11 @@ public final class InfillPrompter {
                 .thenApply(request::withInfillPrompts);
     }
 
+    /** False if the model has no FIM tokens, or cannot be asked. The first call may load it. */
+    CompletableFuture<Boolean> isSupported(String modelId, Caller caller) {
+        return infillTokensOf(modelId, caller).handle((_, failure) -> failure == null);
+    }
+
     private CompletableFuture<InfillTokens> infillTokensOf(String model, Caller caller) {
         Optional<InfillTokens> cached = tokensByModel.get(model);
         return (cached == null ? detect(model, caller) : CompletableFuture.completedFuture(cached))

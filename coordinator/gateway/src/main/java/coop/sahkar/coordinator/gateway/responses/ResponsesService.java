@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
@@ -83,11 +84,17 @@ public final class ResponsesService extends JsonService {
     }
 
     private ResponseRequest read(JsonFields fields, ServiceRequestContext context) {
-        return ResponseRequest.read(
-                fields,
-                previousResponse(fields, Callers.of(context)),
-                RequestIds.of(context),
-                random.nextLong(1, Long.MAX_VALUE));
+        Caller caller = Callers.of(context);
+        ResponseRequest parsed =
+                ResponseRequest.read(
+                        fields,
+                        previousResponse(fields, caller),
+                        RequestIds.of(context),
+                        random.nextLong(1, Long.MAX_VALUE));
+        OpenAiRequest selected = dispatcher.aliases().select(parsed.request(), caller);
+        fields.object().put("model", selected.generate().getModel());
+        return new ResponseRequest(
+                selected, fields, parsed.history(), parsed.tools(), parsed.store());
     }
 
     private ResponseStore.@Nullable StoredResponse previousResponse(
