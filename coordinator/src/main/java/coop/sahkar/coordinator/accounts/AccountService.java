@@ -17,6 +17,7 @@ import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
@@ -342,6 +343,7 @@ public final class AccountService extends AdminServiceBase {
         List<Setting> settings = normalize(changes);
         settings.forEach(
                 setting -> requireFeatureLevel(FeatureLevel.requiredForSetting(setting.name())));
+        settings.forEach(setting -> requireValidAlias(setting.name(), setting.value()));
         if (supportsPartialUpdates()) {
             act(caller, new ChangePolicy(settings, normalize(expected)));
         } else {
@@ -397,6 +399,14 @@ public final class AccountService extends AdminServiceBase {
     public ModelRecord scheduleWithdrawal(Caller caller, String name, OptionalLong delayMillis) {
         long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
         long now = unixMillis.getAsLong();
+        ModelRecord model = resolveModel(name);
+        if (model.phase().isIncomplete()
+                && !log.state().membersGovern()
+                && (delayMillis.isEmpty() || delayMillis.getAsLong() < noticeMillis)) {
+            // It has never served a request, so it has no users to notify.
+            act(caller, new WithdrawModel(model.id()));
+            return model.withWithdrawalAt(now);
+        }
         long effectiveDelay = Math.clamp(delayMillis.orElse(noticeMillis), 0, MAX_NOTICE_MILLIS);
         return setWithdrawalTime(caller, name, now, now + effectiveDelay);
     }

@@ -147,6 +147,8 @@ public final class PoolStatusView {
         for (ModelRecord model : state.models().values()) {
             status.addModels(
                     coverage(model, availability(state, presence, model))
+                            .setWantedContext(state.contextLength(model))
+                            .setContextLength(sessionCapacity.maxTokens(state, model))
                             .setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
@@ -295,6 +297,7 @@ public final class PoolStatusView {
                 .setState(state(model, availability))
                 .setPinned(model.pinned())
                 .setNeededBytes(facts(model).size().neededBytes())
+                .setFirstLoad(model.phase().isIncomplete())
                 .setHasSpare(readiness.holders() > 1)
                 .setVision(model.manifest().readsImages())
                 .setNameIsTaken(!model.phase().hasName());

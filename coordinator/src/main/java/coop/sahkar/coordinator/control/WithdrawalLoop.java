@@ -58,10 +58,17 @@ public final class WithdrawalLoop implements AutoCloseable {
                 .anyMatch(shard -> shard.modelId().equals(modelId) && shard.sessions() > 0);
     }
 
-    /** Returns the ids of the models to remove now. */
+    /**
+     * Returns the ids of the models to remove now. A vote always sets the full notice period, which
+     * a model that has never run does not need.
+     */
     static List<String> dueModels(PoolState state, Predicate<String> hasSessions, long nowMillis) {
         return state.models().values().stream()
-                .filter(model -> model.isWithdrawn(nowMillis))
+                .filter(model ->
+                        model.isWithdrawn(nowMillis)
+                                || (model.withdrawnAtMillis() != 0
+                                        && model.phase().isIncomplete()
+                                        && state.membersGovern()))
                 .filter(model ->
                         nowMillis - model.withdrawnAtMillis() >= DRAIN_TIMEOUT_MILLIS
                                 || !hasSessions.test(model.id()))

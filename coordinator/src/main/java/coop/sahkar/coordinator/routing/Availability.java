@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ModelState;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -38,7 +39,7 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         String reason = plan.reason(model.id());
         Readiness readiness = Readiness.of(state, model, holders, reason);
         if (plan.isDraining(model.id())) {
-            return waiting(name);
+            return waiting(name, List.of());
         }
         if (readiness.ready()) {
             return new Availability(ModelState.MODEL_STATE_READY, 100, readiness);
@@ -57,12 +58,19 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         if (!reason.isEmpty() || stuck || plan.isFrozen()) {
             return new Availability(ModelState.MODEL_STATE_UNAVAILABLE, 0, readiness);
         }
-        if (!shards.isEmpty() || model.pinned() || model.phase().isIncomplete()) {
+        boolean wanted = model.pinned() || model.phase().isIncomplete();
+        if (wanted
+                && shards.isEmpty()
+                && state.placement().assignments().values().stream()
+                        .anyMatch(other -> !other.isEmpty())) {
+            return waiting(name, readiness.missing());
+        }
+        if (wanted || !shards.isEmpty()) {
             return new Availability(
                     ModelState.MODEL_STATE_LOADING, percent(model, shards), readiness);
         }
         return model.usage().isWaiting(unixMillis)
-                ? waiting(name)
+                ? waiting(name, List.of())
                 : new Availability(
                         ModelState.MODEL_STATE_ON_DEMAND,
                         0,
@@ -79,14 +87,14 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                 && worker.shards().stream().anyMatch(shard -> shard.modelId().equals(model.id()));
     }
 
-    private static Availability waiting(String name) {
+    private static Availability waiting(String name, List<Span> missing) {
         return new Availability(
                 ModelState.MODEL_STATE_LOADING,
                 0,
                 new Readiness(
                         false,
                         0,
-                        List.of(),
+                        missing,
                         MarkedText.format(
                                 "%s is waiting for memory that another model uses.", name)));
     }

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.net.InetAddress;
@@ -34,6 +35,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
@@ -127,6 +129,68 @@ class OnDemandIT {
             await().until(() -> "on_demand".equals(states(pool).get("two")));
             json(http.post("/api/generate", "{\"model\":\"two\",\"keep_alive\":\"1h\"}"));
             assertThat(states(pool)).containsEntry("two", "ready");
+        }
+    }
+
+    @Test
+    void anAliasUsesTheFirstModelThatCanServeTheRequest() throws Exception {
+        try (InProcessPool pool = pool("long", "short")) {
+            pool.run("models", "context", "short", "256");
+            pool.run("policy", "set", "aliases.default=short,long");
+            Http http = new Http(pool.address());
+            String longText = "zq ".repeat(120);
+            Function<String, String> body = text -> chat("default", "").replace("Hi", text);
+            assertThat(
+                            http.post(
+                                            "/v1/chat/completions",
+                                            chat("short", "").replace("Hi", longText))
+                                    .statusCode())
+                    .isEqualTo(400);
+            assertThat(
+                            json(http.post("/v1/chat/completions", body.apply(longText)))
+                                    .get("model")
+                                    .asString())
+                    .startsWith("long@");
+            assertThat(
+                            json(http.post("/v1/chat/completions", body.apply("Hi")))
+                                    .get("model")
+                                    .asString())
+                    .startsWith("short@");
+            assertThat(
+                            pool.run(
+                                    "complete",
+                                    "--model",
+                                    "default",
+                                    "--max-tokens",
+                                    "2",
+                                    "--json",
+                                    "zq ".repeat(120)))
+                    .contains("long@");
+        }
+    }
+
+    @Test
+    void aModelThatNeverRanIsNoOutageAndIsWithdrawnAtOnce() throws Exception {
+        try (InProcessPool pool = pool("one")) {
+            pool.run("models", "pin", "one");
+            pool.run(
+                    "publish",
+                    Distribution.bundledModel().toString(),
+                    "--name",
+                    "two",
+                    "--url",
+                    "http://127.0.0.1:1/two.gguf");
+            await().until(() -> "unavailable".equals(states(pool).get("two")));
+            assertThat(Outages.unavailable(pool.status())).isEmpty();
+            assertThat(pool.run("doctor")).contains("two has not run yet", "models withdraw two");
+            assertThat(pool.fails("models", "withdraw", "one", "--notice", "1h"))
+                    .contains("users are promised");
+
+            pool.run("models", "withdraw", "two");
+
+            assertThat(states(pool)).containsOnlyKeys("one");
+            assertThat(pool.run("record")).contains("removed model two@");
+            pool.run("record", "verify");
         }
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
@@ -74,6 +75,30 @@ class DiagnosisTest {
         assertFirst(Urgency.SOON, "which has no date");
         pool.getRestoreBuilder().setRestoredAtMillis(oldest - 1);
         assertThat(findings()).isEmpty();
+    }
+
+    @Test
+    void aSwapIsNoAlarmUnlikeALoadThatWaitsForALostWorker() {
+        pool.addModelsBuilder()
+                .setModelId("next@2")
+                .setBlockCount(4)
+                .setState(ModelState.MODEL_STATE_LOADING)
+                .setExplanation("Worker here is loading layers 0-3.")
+                .addMissingBuilder()
+                .setEnd(4);
+        assertFirst(Urgency.LATER, "next is loading (Worker here is loading");
+
+        pool.addWorkersBuilder().addAssignedBuilder().setModelId("next@2");
+        assertFirst(Urgency.NOW, "No worker serves layers 0-3 of next");
+    }
+
+    @Test
+    void aReducedContextIsReportedWithTheMissingMemory() {
+        pool.getModelsBuilder(0)
+                .setWantedContext(65_536)
+                .setContextLength(16_384)
+                .setContextMissingBytes(3 * GIB);
+        assertFirst(Urgency.SOON, "16384 tokens instead of 65536, which need 3.0 GiB more memory");
     }
 
     @Test

@@ -37,4 +37,10 @@ public final class ModelStates {
                 && !model.getCopy().getComplete()
                 && model.getCopy().getProblem().isEmpty();
     }
+
+    /** True if the model runs with less than its wanted context, for lack of memory. */
+    public static boolean hasReducedContext(ModelCoverage model) {
+        return model.getContextMissingBytes() > 0
+                && model.getContextLength() < model.getWantedContext();
+    }
 }

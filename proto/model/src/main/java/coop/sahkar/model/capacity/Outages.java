@@ -69,12 +69,35 @@ public final class Outages {
         return hello.getOwner().isEmpty() ? name : "%s (%s)".formatted(name, hello.getOwner());
     }
 
-    /** Returns the models that cannot be served, although their name refers to them. */
+    /**
+     * Returns the models that have run and cannot be served now, although their name refers to
+     * them.
+     */
     public static List<ModelCoverage> unavailable(PoolStatus status) {
         return status.getModelsList().stream()
                 .filter(model ->
                         model.getState() == ModelState.MODEL_STATE_UNAVAILABLE
-                                && !model.getNameIsTaken())
+                                && !model.getNameIsTaken()
+                                && !model.getFirstLoad())
                 .toList();
+    }
+
+    /**
+     * True if the model's unserved layers are an outage. They are not if it has never run, or if it
+     * is loading for another reason than a lost worker.
+     */
+    public static boolean isOutage(PoolStatus status, ModelCoverage model) {
+        if (model.getFirstLoad() || model.getNameIsTaken() || ModelStates.isUnloaded(model)) {
+            return false;
+        }
+        return model.getState() != ModelState.MODEL_STATE_LOADING
+                || status.getWorkersList().stream()
+                        .filter(worker -> !worker.getPresent())
+                        .anyMatch(worker ->
+                                model.getPinned()
+                                        || worker.getAssignedList().stream()
+                                                .anyMatch(shard ->
+                                                        shard.getModelId()
+                                                                .equals(model.getModelId())));
     }
 }

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.page;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -93,10 +94,20 @@ public final class PoolSummary {
                         .forEach(shard -> addShard(deltas.get(shard.getModelId()), shard));
             }
         }
+        Map<String, ModelCoverage> coverage = new TreeMap<>();
+        status.getModelsList().forEach(model -> coverage.put(model.getModelId(), model));
         List<Map<String, Object>> result = new ArrayList<>();
         for (ModelStatus model : models) {
             int[] modelDeltas = deltas.getOrDefault(model.getModelId(), new int[1]);
-            result.add(modelJson(model, modelDeltas));
+            ModelCoverage details =
+                    coverage.getOrDefault(model.getModelId(), ModelCoverage.getDefaultInstance());
+            Map<String, Object> fields = modelJson(model, modelDeltas);
+            fields.put("outage", !model.getReady() && Outages.isOutage(status, details));
+            fields.put("wanted_context", details.getWantedContext());
+            fields.put(
+                    "context_missing_bytes",
+                    ModelStates.hasReducedContext(details) ? details.getContextMissingBytes() : 0);
+            result.add(fields);
         }
         return result;
     }
@@ -125,6 +136,7 @@ public final class PoolSummary {
         fields.put("name", model.getName());
         fields.put("ready", model.getReady());
         fields.put("state", ModelStates.label(model));
+        fields.put("first_load", model.getFirstLoad());
         fields.put("load_percent", model.getLoadPercent());
         fields.put("pinned", model.getPinned());
         fields.put("vision", model.getVision());

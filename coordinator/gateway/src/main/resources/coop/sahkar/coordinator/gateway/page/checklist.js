@@ -18,7 +18,7 @@ export function Checklist({ pool, revision }) {
   const steps = /** @type {const} */ ([
     ["checkName", "operate?settings", about.named],
     ["checkMachine", "join", pool.machines.known > 0],
-    ["checkModel", "operate?models", pool.models.length > 0],
+    ["checkModel", "operate?models", pool.models.some((model) => !model.first_load)],
     ["checkInvite", "operate?people", members.data.length > 1],
     ["checkSpare", "join", pool.machines.known > 1],
   ]);

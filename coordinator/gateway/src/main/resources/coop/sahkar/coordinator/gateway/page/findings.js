@@ -1,6 +1,7 @@
 // Problems that need an operator, most urgent first: those derived from pool state, and those that
 // the coordinator detects on its own machine.
 
+import { Absences } from "./capacity.js";
 import { Copyable } from "./controls.js";
 import {
   bidiIsolate,
@@ -13,7 +14,7 @@ import {
   textForCode,
 } from "./i18n.js";
 import { h, useMemo } from "./lib.js";
-import { replicationMessages } from "./pool.js";
+import { describeReducedContext, replicationMessages } from "./pool.js";
 import { useFetch } from "./requests.js";
 
 /** @typedef {import("./pool.js").Pool} Pool */
@@ -29,6 +30,8 @@ const MAX_CLOCK_SKEW_SECONDS = 30;
  * @typedef {object} Finding
  * @property {"now" | "soon" | "later"} urgency
  * @property {string} what a description of the problem
+ * @property {string} [cause] the coordinator's explanation, in English
+ * @property {Pool["absent"]} [absent] the machines whose absence may be the cause
  * @property {string} mend the remedy, usually a command
  * @property {"machine" | "pool"} [where] the scope; set only on the coordinator's English findings
  * @property {string} [code] set only on findings from the coordinator
@@ -66,6 +69,37 @@ function localize(finding) {
   return description ? { ...finding, what: description, mend: remedy, where: undefined } : finding;
 }
 
+/** @param {import("./pool.js").Model} model @param {Pool} pool @returns {Finding[]} */
+function modelFindings(model, pool) {
+  /** @type {Finding[]} */
+  const findings = [];
+  const minReplicas = Math.min(...model.holders.map((range) => range[2]));
+  if (model.first_load && model.state === "unavailable") {
+    findings.push({
+      urgency: "later",
+      what: `${model.name}: ${t("model_never_ran")}`,
+      cause: model.explanation,
+      mend: `sahkar models withdraw ${model.name_is_taken ? model.id : model.name}`,
+    });
+  } else if (model.outage && minReplicas === 0) {
+    findings.push({
+      urgency: "now",
+      what: `${model.name}: ${replicationMessages(model)[0]}`,
+      cause: model.explanation.replace(/^No worker serves .*? \(\d+ in all\)\.\s*/, ""),
+      absent: pool.absent,
+      mend: "sahkar worker",
+    });
+  } else if (minReplicas === 1) {
+    const what = `${model.name}: ${replicationMessages(model)[0]}`;
+    findings.push({ urgency: "soon", what, mend: "sahkar worker" });
+  }
+  if (model.context_missing_bytes > 0 && !model.name_is_taken) {
+    const what = `${model.name}: ${describeReducedContext(model)}`;
+    findings.push({ urgency: "soon", what, mend: "sahkar worker" });
+  }
+  return findings;
+}
+
 /** The problems that are visible in pool state. @param {Pool} pool @returns {Finding[]} */
 function poolFindings(pool) {
   const { known, present, failing, unreachable, excluded } = pool.machines;
@@ -74,13 +108,7 @@ function poolFindings(pool) {
   const findings = pool.led
     ? []
     : [{ urgency: "now", what: t("leaderless"), mend: "sahkar coordinator status" }];
-  for (const model of pool.models) {
-    const minReplicas = Math.min(...model.holders.map((range) => range[2]));
-    for (const warning of minReplicas > 1 ? [] : replicationMessages(model)) {
-      const urgency = minReplicas === 0 ? "now" : "soon";
-      findings.push({ urgency, what: `${model.name}: ${warning}`, mend: "sahkar worker" });
-    }
-  }
+  findings.push(...pool.models.flatMap((model) => modelFindings(model, pool)));
   /** @type {[number, Finding["urgency"], TextKey, string][]} */
   const machineProblems = [
     [failing, "soon", "machinesFailing", "sahkar workers"],
@@ -143,12 +171,19 @@ export function Findings({ pool }) {
     h(
       "ul",
       { class: "findings" },
-      findings.map(({ urgency, what, mend, where }) =>
+      findings.map(({ urgency, what, cause, absent, mend, where }) =>
         h(
           "li",
           { key: what },
           h("span", { class: urgency === "now" ? "bad" : "state" }, t(urgency)),
-          h("div", { lang: where && "en" }, what, h("small", {}, `→ ${mend}`)),
+          h(
+            "div",
+            { lang: where && "en" },
+            what,
+            cause && h("small", { lang: "en" }, cause),
+            absent && h(Absences, { machines: absent }),
+            h("small", {}, `→ ${mend}`),
+          ),
         ),
       ),
     ),

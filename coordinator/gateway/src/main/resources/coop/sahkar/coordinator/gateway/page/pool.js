@@ -29,12 +29,16 @@ import { Machines } from "./machines.js";
  * @property {boolean} ready
  * @property {"ready" | "loading" | "on_demand" | "unavailable"} state
  * @property {number} load_percent
+ * @property {boolean} first_load whether it has never run
+ * @property {boolean} outage whether its unserved layers are a fault, unlike during a swap
  * @property {boolean} pinned
  * @property {boolean} vision
  * @property {boolean} name_is_taken whether its name refers to another model
  * @property {number} needed_bytes
  * @property {number} file_bytes
  * @property {number} context_length
+ * @property {number} wanted_context
+ * @property {number} context_missing_bytes the memory missing for the wanted context
  * @property {number} block_count
  * @property {LayerRange[]} holders
  * @property {string} explanation
@@ -119,24 +123,36 @@ function ReplicationBar({ model }) {
  * @param {{ model: Model }} props
  */
 export function ModelTitle({ model }) {
-  const style = { ready: "good", loading: "state", on_demand: "state", unavailable: "bad" }[
-    model.state
-  ];
+  const state = model.first_load && model.state === "unavailable" ? "never_ran" : model.state;
+  const style = state === "ready" ? "good" : state === "unavailable" ? "bad" : "state";
   return [
     h("bdi", {}, model.name_is_taken ? model.id.slice(0, model.name.length + 13) : model.name),
     " ",
     h(
       "span",
       { class: style },
-      t(`model_${model.state}`, { percent: formatPercent(model.load_percent, 100) }),
+      t(`model_${state}`, { percent: formatPercent(model.load_percent, 100) }),
     ),
     model.vision && [" ", h("span", { class: "state" }, t("reads_images"))],
     model.pinned && [" ", h("span", { class: "state" }, t("pinned"))],
   ];
 }
 
+/** @param {Model} model */
+export function describeReducedContext(model) {
+  return t("contextReduced", {
+    count: model.context_length,
+    wanted: model.wanted_context,
+    size: formatMemory(model.context_missing_bytes),
+  });
+}
+
 /** @param {{ model: Model }} props */
 function Layers({ model }) {
+  const explanation = model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation);
+  if (!model.ready && !model.outage) {
+    return explanation;
+  }
   return [
     h(ReplicationBar, { model }),
     h(
@@ -151,7 +167,7 @@ function Layers({ model }) {
       ),
     }),
     replicationMessages(model).map((message) => h("p", { key: message }, message)),
-    model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation),
+    explanation,
   ];
 }
 
@@ -173,6 +189,7 @@ function ModelCard({ model, pool }) {
     model.state === "on_demand"
       ? h("p", {}, t("loadsOnRequest", { size: formatMemory(model.needed_bytes) }))
       : h(Layers, { model }),
+    model.context_missing_bytes > 0 && h("p", {}, describeReducedContext(model)),
     model.state === "unavailable" && h(Absences, { machines: pool.absent }),
     model.withdrawn_at > 0 &&
       h("p", { class: "error" }, t("withdrawn", { when: formatTime(model.withdrawn_at) })),

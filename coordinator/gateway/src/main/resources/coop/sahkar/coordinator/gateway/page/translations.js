@@ -273,6 +273,11 @@ export const TEXTS = {
   model_ready: ["ready", "तैयार"],
   model_unavailable: ["unavailable", "उपलब्ध नहीं"],
   model_loading: ["loading, {percent}", "लोड हो रहा है, {percent}"],
+  model_never_ran: ["has not run yet", "अभी तक चला नहीं"],
+  contextReduced: [
+    "Its context is {count} tokens instead of {wanted}, which need {size} more memory.",
+    "इसका संदर्भ {wanted} की जगह {count} टोकन है; पूरे संदर्भ के लिए {size} मेमोरी और चाहिए।",
+  ],
   model_on_demand: ["on demand", "माँग पर"],
   pinned: ["pinned", "पिन किया हुआ"],
   reads_images: ["reads images", "चित्र पढ़ता है"],

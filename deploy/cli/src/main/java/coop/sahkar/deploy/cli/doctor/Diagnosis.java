@@ -8,10 +8,13 @@ import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.RecordStatus;
@@ -22,6 +25,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
@@ -160,19 +164,23 @@ public final class Diagnosis {
                     Map.of("coordinator", pool.getCoordinatorId()));
         }
         LayerCoverage coverage = new LayerCoverage(pool);
-        boolean layersMissing = !coverage.missing().isEmpty();
-        pool.getWorkersList().forEach(worker -> checkExcluded(worker, layersMissing));
+        Map<String, ModelCoverage> models = new TreeMap<>();
+        pool.getModelsList().forEach(model -> models.put(model.getModelId(), model));
+        boolean layersMissing = false;
+        List<Finding> unserved = new ArrayList<>();
         for (Layers blocks : coverage.missing()) {
-            String reason = unservedReason(pool, blocks.modelId());
-            Map<String, Object> values =
-                    Map.of("blocks", blocks.spans(), "model", blocks.modelName(), "reason", reason);
-            findings.add(
-                    Finding.of(
-                            Urgency.NOW,
-                            FindingType.BLOCKS_UNSERVED,
-                            remedyForUnserved(reason),
-                            values));
+            ModelCoverage model = Objects.requireNonNull(models.get(blocks.modelId()));
+            boolean outage = Outages.isOutage(pool, model);
+            layersMissing |= outage;
+            if (outage || model.getFirstLoad() || !model.getNameIsTaken()) {
+                unserved.add(unservedFinding(model, blocks, outage));
+            }
         }
+        for (WorkerStatus worker : pool.getWorkersList()) {
+            checkExcluded(worker, layersMissing);
+        }
+        findings.addAll(unserved);
+        pool.getModelsList().forEach(this::checkContext);
         for (Layers blocks : coverage.unreplicated()) {
             add(
                     Urgency.SOON,
@@ -180,6 +188,48 @@ public final class Diagnosis {
                     Map.of("blocks", blocks.spans(), "model", blocks.modelName()));
         }
         pool.getWorkersList().forEach(this::checkWorker);
+    }
+
+    private static Finding unservedFinding(ModelCoverage model, Layers blocks, boolean outage) {
+        String reason = unservedReason(model);
+        if (outage) {
+            return Finding.of(
+                    Urgency.NOW,
+                    FindingType.BLOCKS_UNSERVED,
+                    remedyForUnserved(reason),
+                    Map.of(
+                            "blocks",
+                            blocks.spans(),
+                            "model",
+                            blocks.modelName(),
+                            "reason",
+                            reason));
+        }
+        // A replacement's name still refers to the model that runs.
+        String name = model.getNameIsTaken() ? model.getModelId() : blocks.modelName();
+        return Finding.of(
+                Urgency.LATER,
+                model.getState() == ModelState.MODEL_STATE_LOADING
+                        ? FindingType.MODEL_LOADING
+                        : FindingType.MODEL_NEVER_RAN,
+                Map.of("model", name, "reason", reason));
+    }
+
+    private void checkContext(ModelCoverage model) {
+        if (ModelStates.hasReducedContext(model) && !model.getNameIsTaken()) {
+            add(
+                    Urgency.SOON,
+                    FindingType.CONTEXT_REDUCED,
+                    Map.of(
+                            "model",
+                            StatusReport.modelName(model.getModelId()),
+                            "tokens",
+                            model.getContextLength(),
+                            "wanted_tokens",
+                            model.getWantedContext(),
+                            "missing_bytes",
+                            model.getContextMissingBytes()));
+        }
     }
 
     /** Each coordinator knows only the failures of its own requests. */
@@ -295,17 +345,10 @@ public final class Diagnosis {
      * The coordinator's explanation for a model's unserved layers, without the leading sentence
      * that lists them.
      */
-    private static String unservedReason(PoolStatus pool, String modelId) {
-        return pool.getModelsList().stream()
-                .filter(model -> model.getModelId().equals(modelId))
-                .map(ModelCoverage::getExplanation)
-                .map(NetworkErrors::rewrite)
-                .map(explanation ->
-                        explanation.replaceFirst(
-                                "^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""))
-                .map(Diagnosis::stripPeriod)
-                .findFirst()
-                .orElse("");
+    private static String unservedReason(ModelCoverage model) {
+        return stripPeriod(
+                NetworkErrors.rewrite(model.getExplanation())
+                        .replaceFirst("^No worker serves .*? \\(\\d+ in all\\)\\.\\s*", ""));
     }
 
     /** Picks the remedy for unserved layers by matching the coordinator's explanation. */

@@ -49,6 +49,18 @@ public enum FindingType {
             Scope.POOL,
             "Only one worker serves layers {blocks} of {model}: if it leaves, the model is unavailable",
             "sahkar worker, on one more machine"),
+    MODEL_LOADING(
+            Scope.POOL,
+            "Model {model} is loading ({reason})",
+            "wait; sahkar status shows the progress"),
+    MODEL_NEVER_RAN(
+            Scope.POOL,
+            "Model {model} has not run yet ({reason})",
+            "fix that, or remove it at once: sahkar models withdraw {model}"),
+    CONTEXT_REDUCED(
+            Scope.POOL,
+            "Model {model} has a context of {tokens} tokens instead of {wanted_tokens}, which need {missing_bytes} more memory",
+            "lend more memory, or accept it: sahkar models context {model} {tokens}"),
     MODEL_FAILING(
             "Model {model} failed on every route: {reason}",
             "check the model file and publish an intact copy; if it is intact, restart the worker named"),
