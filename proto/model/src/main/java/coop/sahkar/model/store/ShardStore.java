@@ -64,6 +64,11 @@ public final class ShardStore {
         this.transport = transport;
     }
 
+    /** The files on disk. */
+    public TensorStore files() {
+        return store;
+    }
+
     /** Obtains a shard that needs no multi-token prediction block. */
     public StoredFile obtain(
             GgufManifest manifest,

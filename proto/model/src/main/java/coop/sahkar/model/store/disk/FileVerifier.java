@@ -8,10 +8,10 @@ import coop.sahkar.proto.Sha256;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.file.Files;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.security.MessageDigest;
+import java.time.Instant;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.slf4j.Logger;
@@ -24,7 +24,8 @@ final class FileVerifier {
     private FileVerifier() {}
 
     /**
-     * Verifies every piece. A damaged file becomes a partial download that keeps the valid pieces.
+     * Verifies the header, and every piece unless the file's {@link FileStamp} is unchanged. A
+     * damaged file becomes a partial download that keeps the valid pieces.
      *
      * @param progress receives the bytes verified so far; this takes minutes on a slow disk
      * @return true if the file is intact
@@ -33,36 +34,53 @@ final class FileVerifier {
             StoredPaths paths,
             ShardLayout layout,
             FetchProgress progress,
-            Cancellation cancellation)
+            Cancellation cancellation,
+            Instant now)
             throws IOException {
-        SortedMap<Integer, Long> validPieces = new TreeMap<>();
-        long validBytes = 0;
-        boolean intact;
+        FileStamp stamp = FileStamp.of(paths.file());
+        boolean headerValid;
         try (FileChannel channel = FileChannel.open(paths.file(), StandardOpenOption.READ)) {
-            for (int i = 0; i < layout.pieces().size(); i++) {
-                ShardLayout.PlacedPiece placed = layout.pieces().get(i);
-                if (isPieceValid(channel, placed, cancellation)) {
-                    validPieces.put(i, placed.piece().bytes());
-                    validBytes += placed.piece().bytes();
-                    progress.onProgress(validBytes, layout.pieceBytes());
-                }
-            }
-            intact =
-                    validPieces.size() == layout.pieces().size()
-                            && channel.size() == layout.fileBytes()
-                            && areLiteralsValid(channel, layout);
+            headerValid = channel.size() == layout.fileBytes() && areLiteralsValid(channel, layout);
         }
-        if (intact) {
+        if (headerValid && FileStamp.verifiedAt(paths).isPresent()) {
+            return true;
+        }
+        SortedMap<Integer, Long> valid =
+                validPieces(paths, layout.pieces(), progress, cancellation);
+        if (headerValid && valid.size() == layout.pieces().size()) {
+            stamp.save(paths, now);
             return true;
         }
         LOG.warn(
                 "{} is damaged; {} of {} tensors are fetched again",
                 paths.file(),
-                layout.pieces().size() - validPieces.size(),
+                layout.pieces().size() - valid.size(),
                 layout.pieces().size());
-        Files.move(paths.file(), paths.partial(), StandardCopyOption.REPLACE_EXISTING);
-        DownloadJournal.create(paths.journal(), validPieces).close();
+        paths.reopen(valid);
         return false;
+    }
+
+    /** Returns the lengths of the pieces that match their checksums, by piece index. */
+    static SortedMap<Integer, Long> validPieces(
+            StoredPaths paths,
+            List<ShardLayout.PlacedPiece> pieces,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws IOException {
+        SortedMap<Integer, Long> valid = new TreeMap<>();
+        long totalBytes = pieces.stream().mapToLong(placed -> placed.piece().bytes()).sum();
+        long validBytes = 0;
+        try (FileChannel channel = FileChannel.open(paths.file(), StandardOpenOption.READ)) {
+            for (int i = 0; i < pieces.size(); i++) {
+                ShardLayout.PlacedPiece placed = pieces.get(i);
+                if (isPieceValid(channel, placed, cancellation)) {
+                    valid.put(i, placed.piece().bytes());
+                    validBytes += placed.piece().bytes();
+                    progress.onProgress(validBytes, totalBytes);
+                }
+            }
+        }
+        return valid;
     }
 
     private static boolean isPieceValid(

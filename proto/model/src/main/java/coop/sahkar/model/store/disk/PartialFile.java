@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
 import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
@@ -126,6 +127,15 @@ final class PartialFile implements AutoCloseable {
             }
         }
         return missing;
+    }
+
+    /** Makes the verified pieces survive a power loss. */
+    void sync() throws IOException {
+        channel.force(false);
+        try (FileChannel journalFile =
+                FileChannel.open(paths.journal(), StandardOpenOption.WRITE)) {
+            journalFile.force(false);
+        }
     }
 
     /** Syncs the complete file to disk and renames it to its final name. */

@@ -3,6 +3,8 @@ package coop.sahkar.model.store.disk;
 import coop.sahkar.model.store.piece.Piece;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
 
 /**
  * The text index kept next to a stored file. The first line holds the file's length. Each further
@@ -29,6 +31,23 @@ final class PieceIndex {
 
     List<ShardLayout.PlacedPiece> pieces() {
         return pieces;
+    }
+
+    long fileBytes() {
+        return fileBytes;
+    }
+
+    /** Returns the size of the pieces whose content the other file has too. */
+    long sharedBytes(PieceIndex other) {
+        Set<String> digests =
+                other.pieces.stream()
+                        .map(placed -> placed.piece().sha256())
+                        .collect(Collectors.toSet());
+        return pieces.stream()
+                .map(ShardLayout.PlacedPiece::piece)
+                .filter(piece -> digests.contains(piece.sha256()))
+                .mapToLong(Piece::bytes)
+                .sum();
     }
 
     /**

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
@@ -12,42 +13,70 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tracks the files in the store, their pins and their eviction order. Evicts the least recently
- * used file first, but never a pinned file or the pool's last copy. Does no I/O. Thread-safe.
+ * Tracks the files in the store, their pins and their eviction order. Never evicts a pinned file,
+ * the pool's last copy, or a file that is wanted at least as much as the new one. Of the others it
+ * first evicts those that mostly live on in the new file, then the least recently used. Does no
+ * I/O. Thread-safe.
  */
 final class StoreIndex {
     private final long maxBytes;
     private final Map<StoredKey, Entry> entries = new TreeMap<>();
     private long useCounter;
     private Set<StoredKey> lastCopies = Set.of();
+    private Set<StoredKey> assigned = Set.of();
+    private Set<StoredKey> prefetched = Set.of();
+
+    private enum Priority {
+        NONE,
+        PREFETCHED,
+        ASSIGNED
+    }
 
     private static final class Entry {
         final StoredKey key;
         long bytes;
         int pinCount;
         long lastUse;
-        @Nullable PieceIndex verified;
+        boolean complete;
 
-        /** The index of a file that an earlier run completed and this run has not verified. */
-        @Nullable PieceIndex unverified;
+        /** True from its eviction until {@link #onEvicted}; its space is already given away. */
+        boolean evicting;
+
+        /** True if it was last obtained without a priority, so that no assignment releases it. */
+        boolean unmanaged;
+
+        /** Null if the index on disk is damaged. */
+        @Nullable PieceIndex pieces;
 
         Entry(StoredKey key) {
             this.key = key;
         }
+
+        long sharedBytes(PieceIndex other) {
+            return pieces == null ? 0 : pieces.sharedBytes(other);
+        }
     }
 
     /**
-     * The result of reserving space.
+     * A file other than the one that is being obtained.
      *
-     * @param evicted the files that the caller must delete first; already removed from the index
-     * @param fits false if eviction cannot free enough space, in which case nothing is evicted
-     * @param pinnedBytes the size of the files that cannot currently be evicted
+     * @param pieces null if it shares no piece with that one
      */
-    record Reservation(List<StoredKey> evicted, boolean fits, long pinnedBytes) {
-        Reservation {
-            evicted = List.copyOf(evicted);
-        }
-    }
+    record OtherFile(StoredKey key, @Nullable PieceIndex pieces) {}
+
+    /** The result of reserving space. */
+    sealed interface Reservation {}
+
+    /** The file is pinned. The caller deletes the evicted files and calls {@link #onEvicted}. */
+    record Reserved(List<OtherFile> evicted) implements Reservation {}
+
+    /**
+     * Eviction cannot free enough space, and nothing was evicted.
+     *
+     * @param keptBytes the size of the files that cannot currently be evicted
+     * @param temporary whether the file fits once the files that are no longer wanted are released
+     */
+    record Refused(long keptBytes, boolean temporary) implements Reservation {}
 
     StoreIndex(long maxBytes) {
         this.maxBytes = maxBytes;
@@ -61,34 +90,32 @@ final class StoreIndex {
         return entries.values().stream().mapToLong(entry -> entry.bytes).sum();
     }
 
-    /**
-     * Adds a file found on disk at startup. Call in least recently used order.
-     *
-     * @param pieces the piece index if the file is complete; otherwise null
-     */
-    synchronized void addExisting(StoredKey key, long bytes, @Nullable PieceIndex pieces) {
+    /** Adds a file found on disk at startup. Call in least recently used order. */
+    synchronized void addExisting(
+            StoredKey key, long bytes, @Nullable PieceIndex pieces, boolean complete) {
         Entry entry = entries.computeIfAbsent(key, Entry::new);
         entry.bytes = bytes;
         entry.lastUse = ++useCounter;
-        entry.unverified = pieces;
+        entry.pieces = pieces;
+        entry.complete = complete && pieces != null;
     }
 
-    /** Marks a file found at startup as damaged or outdated. */
-    synchronized void invalidate(StoredKey key) {
-        Entry entry = entries.get(key);
-        if (entry != null) {
-            entry.unverified = null;
-        }
+    /**
+     * Records a pinned file's pieces, and whether it has all of them, so that they may be served.
+     */
+    synchronized void update(StoredKey key, PieceIndex pieces, boolean complete) {
+        Entry entry = Objects.requireNonNull(entries.get(key));
+        entry.pieces = pieces;
+        entry.complete = complete;
     }
 
     /** Records that a complete file has disappeared. A pinned one keeps its space. */
     synchronized void onDeleted(StoredKey key) {
         Entry entry = entries.get(key);
-        if (entry != null && entry.pinCount == 0) {
+        if (entry != null && entry.pinCount == 0 && !entry.evicting) {
             entries.remove(key);
         } else if (entry != null) {
-            entry.verified = null;
-            entry.unverified = null;
+            entry.complete = false;
         }
     }
 
@@ -97,66 +124,128 @@ final class StoreIndex {
         lastCopies = Set.copyOf(keys);
     }
 
+    synchronized void setWanted(Set<StoredKey> newAssigned, Set<StoredKey> newPrefetched) {
+        assigned = Set.copyOf(newAssigned);
+        prefetched = Set.copyOf(newPrefetched);
+    }
+
+    private Priority priority(StoredKey key) {
+        if (assigned.contains(key)) {
+            return Priority.ASSIGNED;
+        }
+        return prefetched.contains(key) ? Priority.PREFETCHED : Priority.NONE;
+    }
+
     synchronized List<StoredKey> completeFiles() {
         return entries.values().stream()
-                .filter(entry -> entry.verified != null || entry.unverified != null)
+                .filter(entry -> entry.complete)
                 .map(entry -> entry.key)
                 .toList();
     }
 
     /**
      * Reserves space for {@code key} and pins it, so that it is not evicted during the download.
+     *
+     * @param freeBytes the free space on the disk; files are evicted to stay within it too, if that
+     *     is enough
      */
-    synchronized Reservation reserve(StoredKey key, long bytes) {
-        Entry target = entries.computeIfAbsent(key, Entry::new);
-        long otherBytes = usedBytes() - target.bytes;
-        List<StoredKey> evicted = new ArrayList<>();
-        for (Entry entry : evictionCandidates(target)) {
-            if (otherBytes + bytes <= maxBytes) {
-                break;
-            }
-            otherBytes -= entry.bytes;
-            evicted.add(entry.key);
+    synchronized Reservation reserve(StoredKey key, PieceIndex pieces, long freeBytes) {
+        Entry target = entries.getOrDefault(key, new Entry(key));
+        Priority priority = priority(key);
+        List<Entry> lesser =
+                entries.values().stream()
+                        .filter(entry ->
+                                entry != target
+                                        && !entry.evicting
+                                        && !lastCopies.contains(entry.key))
+                        .filter(entry ->
+                                priority(entry.key) == Priority.NONE
+                                        || priority(entry.key).compareTo(priority) < 0)
+                        .toList();
+        long usedBytes = usedBytes();
+        long neededBytes = usedBytes - target.bytes + pieces.fileBytes();
+        long minBytes = neededBytes - bytesOf(lesser, entry -> entry.pinCount == 0);
+        if (target.evicting || minBytes > maxBytes) {
+            long releasedBytes = bytesOf(lesser, entry -> entry.pinCount > 0 && !entry.unmanaged);
+            return new Refused(
+                    minBytes - pieces.fileBytes(),
+                    target.evicting
+                            || (priority != Priority.NONE && minBytes - releasedBytes <= maxBytes));
         }
-        boolean fits = otherBytes + bytes <= maxBytes;
-        if (fits) {
-            evicted.forEach(entries::remove);
-            target.bytes = bytes;
-            target.pinCount++;
-            target.lastUse = ++useCounter;
-        } else if (target.bytes == 0 && target.pinCount == 0) {
+        long diskBytes = usedBytes + freeBytes;
+        long limit = minBytes <= diskBytes ? Math.min(maxBytes, diskBytes) : maxBytes;
+        List<OtherFile> evicted =
+                neededBytes > limit ? evict(lesser, neededBytes - limit, pieces) : List.of();
+        entries.put(key, target);
+        target.bytes = pieces.fileBytes();
+        target.pinCount++;
+        target.lastUse = ++useCounter;
+        target.unmanaged = priority == Priority.NONE;
+        return new Reserved(evicted);
+    }
+
+    private static long bytesOf(List<Entry> files, Predicate<Entry> filter) {
+        return files.stream().filter(filter).mapToLong(entry -> entry.bytes).sum();
+    }
+
+    private List<OtherFile> evict(List<Entry> candidates, long bytes, PieceIndex successor) {
+        Map<StoredKey, Long> shared = new TreeMap<>();
+        candidates.forEach(entry -> shared.put(entry.key, entry.sharedBytes(successor)));
+        Comparator<Entry> order =
+                Comparator.comparing((Entry entry) -> priority(entry.key))
+                        .thenComparing(
+                                entry -> 2 * shared.getOrDefault(entry.key, 0L) < entry.bytes)
+                        .thenComparingLong(entry -> entry.lastUse);
+        List<OtherFile> evicted = new ArrayList<>();
+        long freedBytes = 0;
+        for (Entry entry : candidates.stream().sorted(order).toList()) {
+            if (freedBytes < bytes && entry.pinCount == 0) {
+                freedBytes += entry.bytes;
+                entry.bytes = 0;
+                entry.complete = false;
+                entry.evicting = true;
+                // Other files than shards may still be mapped, and must not be truncated.
+                boolean salvage =
+                        shared.getOrDefault(entry.key, 0L) > 0 && entry.key.shard().isPresent();
+                evicted.add(new OtherFile(entry.key, salvage ? entry.pieces : null));
+            }
+        }
+        return evicted;
+    }
+
+    /** Ends an eviction. An interrupted one leaves a partial download of this size. */
+    synchronized void onEvicted(StoredKey key, long remainingBytes) {
+        Entry entry = Objects.requireNonNull(entries.get(key));
+        entry.evicting = false;
+        entry.bytes = remainingBytes;
+        if (remainingBytes == 0) {
             entries.remove(key);
         }
-        return new Reservation(fits ? evicted : List.of(), fits, otherBytes);
     }
 
-    private List<Entry> evictionCandidates(Entry excluded) {
-        return entries.values().stream()
-                .filter(entry ->
-                        entry != excluded && entry.pinCount == 0 && !lastCopies.contains(entry.key))
-                .sorted(Comparator.comparingLong(entry -> entry.lastUse))
-                .toList();
-    }
-
-    /** Marks a file as complete and verified, so that its pieces may be served. */
-    synchronized void markVerified(StoredKey key, PieceIndex pieces) {
-        Entry entry = entries.get(key);
-        if (entry != null) {
-            entry.verified = pieces;
+    /** Pins and returns the abandoned downloads that share pieces with a file. */
+    synchronized List<OtherFile> pinAbandoned(PieceIndex pieces) {
+        List<OtherFile> found = new ArrayList<>();
+        for (Entry entry : entries.values()) {
+            if (!entry.complete
+                    && !entry.evicting
+                    && entry.pinCount == 0
+                    && entry.sharedBytes(pieces) > 0) {
+                entry.pinCount++;
+                found.add(new OtherFile(entry.key, entry.pieces));
+            }
         }
+        return found;
     }
 
-    /** Pins a file if it is verified and has exactly these pieces; otherwise returns false. */
-    synchronized boolean pin(StoredKey key, PieceIndex pieces) {
+    /** Pins a file and returns its pieces; empty unless it is complete. */
+    synchronized Optional<PieceIndex> pinComplete(StoredKey key) {
         Entry entry = entries.get(key);
-        if (entry == null
-                || entry.verified == null
-                || !entry.verified.encode().equals(pieces.encode())) {
-            return false;
+        if (entry == null || !entry.complete) {
+            return Optional.empty();
         }
         entry.pinCount++;
-        entry.lastUse = ++useCounter;
-        return true;
+        return Optional.ofNullable(entry.pieces);
     }
 
     synchronized void unpin(StoredKey key) {
@@ -176,8 +265,8 @@ final class StoreIndex {
     synchronized Optional<Location> locateAndPin(
             Predicate<String> modelId, Predicate<Piece> piece) {
         for (Entry entry : entries.values()) {
-            PieceIndex pieces = entry.verified == null ? entry.unverified : entry.verified;
-            if (pieces == null || !modelId.test(entry.key.modelId())) {
+            PieceIndex pieces = entry.pieces;
+            if (pieces == null || !entry.complete || !modelId.test(entry.key.modelId())) {
                 continue;
             }
             for (ShardLayout.PlacedPiece placed : pieces.pieces()) {

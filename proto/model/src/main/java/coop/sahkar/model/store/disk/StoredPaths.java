@@ -3,6 +3,8 @@ package coop.sahkar.model.store.disk;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.util.SortedMap;
 
 /**
  * The paths that belong to one stored file.
@@ -11,8 +13,9 @@ import java.nio.file.Path;
  * @param partial the file during the download
  * @param journal the download progress of {@code partial}
  * @param pieces the {@link PieceIndex}
+ * @param stamp the {@link FileStamp}
  */
-record StoredPaths(Path file, Path partial, Path journal, Path pieces) {
+record StoredPaths(Path file, Path partial, Path journal, Path pieces, Path stamp) {
     static final String PIECES_SUFFIX = ".pieces";
 
     static StoredPaths of(Path directory, String fileName) {
@@ -20,13 +23,22 @@ record StoredPaths(Path file, Path partial, Path journal, Path pieces) {
                 directory.resolve(fileName),
                 directory.resolve(fileName + ".partial"),
                 directory.resolve(fileName + ".journal"),
-                directory.resolve(fileName + PIECES_SUFFIX));
+                directory.resolve(fileName + PIECES_SUFFIX),
+                directory.resolve(fileName + ".verified"));
     }
 
     void delete() throws IOException {
+        Files.deleteIfExists(stamp);
         Files.deleteIfExists(file);
         Files.deleteIfExists(partial);
         Files.deleteIfExists(journal);
         Files.deleteIfExists(pieces);
+    }
+
+    /** Turns the complete file into a partial download that has these bytes of each piece. */
+    void reopen(SortedMap<Integer, Long> pieceBytes) throws IOException {
+        Files.deleteIfExists(stamp);
+        DownloadJournal.create(journal, pieceBytes).close();
+        Files.move(file, partial, StandardCopyOption.REPLACE_EXISTING);
     }
 }

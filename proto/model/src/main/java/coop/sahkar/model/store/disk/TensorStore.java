@@ -16,33 +16,43 @@ import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.charset.CharacterCodingException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileTime;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A size-limited directory of shards. A file gets its final name only when it is complete. Files
- * found at startup are verified piece by piece before use, and damaged pieces are downloaded again.
- * Thread-safe, but only one process may use a directory at a time.
+ * A size-limited directory of shards. A file gets its final name only when it is complete and
+ * verified. If its {@link FileStamp} has changed since, it is verified again before use, and
+ * damaged pieces are downloaded again. Thread-safe, but only one process may use a directory at a
+ * time.
  */
 public final class TensorStore implements TensorCatalog {
     private static final Logger LOG = LoggerFactory.getLogger(TensorStore.class);
 
     /** Bits after the leading one that are kept when rounding the reported capacity. */
     private static final int CAPACITY_PRECISION_BITS = 4;
+
+    /** How long a download waits for a file that is draining, or that a peer is still reading. */
+    private static final long MAX_SPACE_WAIT_MILLIS = 30 * 60_000;
+
+    private static final long SPACE_POLL_MILLIS = 100;
 
     private final Time time;
     private final Path directory;
@@ -74,7 +84,7 @@ public final class TensorStore implements TensorCatalog {
         return store;
     }
 
-    /** Returns the size of all files, counting partial downloads at their full size. */
+    /** Returns the size of all files, counting the downloads of this run at their full size. */
     public long usedBytes() {
         return index.usedBytes();
     }
@@ -91,13 +101,25 @@ public final class TensorStore implements TensorCatalog {
 
     /** Replaces the set of shards that must not be evicted because no other node has them. */
     public void setLastCopies(Collection<ShardKey> shards) {
+        index.setLastCopies(filesOf(shards));
+    }
+
+    /**
+     * Replaces the shards that are kept although they may not be in use. A prefetched shard is
+     * evicted only for an assigned one, and an assigned one never.
+     */
+    public void setWanted(Collection<ShardKey> assigned, Collection<ShardKey> prefetched) {
+        index.setWanted(filesOf(assigned), filesOf(prefetched));
+    }
+
+    private static Set<StoredKey> filesOf(Collection<ShardKey> shards) {
         Set<StoredKey> keys = new TreeSet<>();
         for (ShardKey shard : shards) {
             keys.add(StoredKey.shard(shard.modelId(), shard.span()));
             keys.add(StoredKey.keyValues(shard.modelId()));
             keys.add(StoredKey.projector(shard.modelId()));
         }
-        index.setLastCopies(keys);
+        return keys;
     }
 
     /** Returns the complete shards on disk, whether or not they are in use. */
@@ -129,7 +151,12 @@ public final class TensorStore implements TensorCatalog {
             }
         }
         found.sort(Comparator.comparing(ExistingFile::lastUse));
-        found.forEach(file -> index.addExisting(file.key(), file.bytes(), file.pieces()));
+        found.forEach(file ->
+                index.addExisting(
+                        file.key(),
+                        file.bytes(),
+                        file.pieces(),
+                        Files.exists(paths(file.key()).file())));
     }
 
     private static boolean isPieceIndex(Path path) {
@@ -145,25 +172,32 @@ public final class TensorStore implements TensorCatalog {
                     new StoredKey(
                             parent == null ? "" : String.valueOf(parent.getFileName()), fileName);
             StoredPaths paths = paths(key);
-            long bytes = Math.max(size(paths.file()), size(paths.partial()));
+            long bytes = Math.max(size(paths.file()), partialBytes(paths));
             FileTime lastUse = Files.getLastModifiedTime(indexFile);
-            return Optional.of(new ExistingFile(key, bytes, lastUse, readIndexIfComplete(paths)));
+            return Optional.of(new ExistingFile(key, bytes, lastUse, readIndex(paths)));
         } catch (IllegalArgumentException e) {
             LOG.warn("Ignoring {}: it does not belong to the shard store", indexFile);
             return Optional.empty();
         }
     }
 
-    /** Returns the piece index of a file that an earlier run completed; otherwise null. */
-    private static @Nullable PieceIndex readIndexIfComplete(StoredPaths paths) throws IOException {
+    /** Returns null if the index is damaged. */
+    private static @Nullable PieceIndex readIndex(StoredPaths paths) throws IOException {
         try {
-            return Files.exists(paths.file())
-                    ? PieceIndex.decode(Files.readString(paths.pieces()))
-                    : null;
+            return PieceIndex.decode(Files.readString(paths.pieces()));
         } catch (IllegalArgumentException | CharacterCodingException e) {
             LOG.warn("{} is damaged; its file is fetched again when it is needed", paths.pieces());
             return null;
         }
+    }
+
+    /** Returns the space that a partial download takes. It is sparse, and may be truncated. */
+    private static long partialBytes(StoredPaths paths) throws IOException {
+        long recorded =
+                DownloadJournal.read(paths.journal()).values().stream()
+                        .mapToLong(Long::longValue)
+                        .sum();
+        return Math.clamp(recorded, 0, size(paths.partial()));
     }
 
     private static long size(Path path) throws IOException {
@@ -186,19 +220,16 @@ public final class TensorStore implements TensorCatalog {
         ReentrantLock lock = locks.computeIfAbsent(key, _ -> new ReentrantLock());
         lock.lockInterruptibly();
         try {
-            PieceIndex pieces = PieceIndex.of(layout);
             forgetDeletedFiles();
-            if (!index.pin(key, pieces)) {
-                reserve(key, layout.fileBytes());
-                boolean succeeded = false;
-                try {
-                    download(key, layout, fetcher, progress, cancellation);
-                    index.markVerified(key, pieces);
-                    succeeded = true;
-                } finally {
-                    if (!succeeded) {
-                        index.unpin(key);
-                    }
+            List<StoreIndex.OtherFile> evicted = reserve(key, PieceIndex.of(layout), cancellation);
+            boolean succeeded = false;
+            try {
+                download(key, layout, evicted, fetcher, progress, cancellation);
+                succeeded = true;
+            } finally {
+                if (!succeeded) {
+                    evicted.forEach(file -> keepRemainder(file.key()));
+                    index.unpin(key);
                 }
             }
             progress.onProgress(layout.pieceBytes(), layout.pieceBytes());
@@ -236,61 +267,179 @@ public final class TensorStore implements TensorCatalog {
 
     private boolean isStored(StoredKey key, ShardLayout layout) {
         try {
-            PieceIndex stored = readIndexIfComplete(paths(key));
+            PieceIndex stored = Files.exists(paths(key).file()) ? readIndex(paths(key)) : null;
             return stored != null && stored.encode().equals(PieceIndex.of(layout).encode());
         } catch (IOException e) {
             return false;
         }
     }
 
-    private void reserve(StoredKey key, long bytes) throws StoreException {
-        StoreIndex.Reservation reservation = index.reserve(key, bytes);
-        for (StoredKey evicted : reservation.evicted()) {
-            LOG.info("Evicting {} of {} to free disk space", evicted.fileName(), evicted.modelId());
-            try {
-                paths(evicted).delete();
-            } catch (IOException e) {
-                LOG.warn("{} could not be deleted: {}", evicted.fileName(), e.toString());
+    /**
+     * Reserves space for a file, and deletes the evicted files that it has no use for.
+     *
+     * @return the other evicted files, as a mutable list
+     */
+    private List<StoreIndex.OtherFile> reserve(
+            StoredKey key, PieceIndex pieces, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        long deadlineMillis = time.monotonicMillis() + MAX_SPACE_WAIT_MILLIS;
+        while (true) {
+            cancellation.throwIfCancelled();
+            switch (index.reserve(key, pieces, usableSpace(directory))) {
+                case StoreIndex.Reserved(List<StoreIndex.OtherFile> evicted) -> {
+                    List<StoreIndex.OtherFile> useful = new ArrayList<>();
+                    for (StoreIndex.OtherFile file : evicted) {
+                        LOG.info(
+                                "Evicting {} of {} to free disk space",
+                                file.key().fileName(),
+                                file.key().modelId());
+                        if (file.pieces() == null) {
+                            deleteEvicted(file.key());
+                        } else {
+                            useful.add(file);
+                        }
+                    }
+                    return useful;
+                }
+                case StoreIndex.Refused(long keptBytes, boolean temporary) -> {
+                    if (!temporary || time.monotonicMillis() >= deadlineMillis) {
+                        throw outOfSpace(key, pieces.fileBytes(), keptBytes);
+                    }
+                    time.sleep(SPACE_POLL_MILLIS, TimeUnit.MILLISECONDS);
+                }
             }
-        }
-        if (!reservation.fits()) {
-            throw new StoreException(
-                    ("%s of %s needs %s of disk, which is more than the %s that may be used%s."
-                                    + " Allow more with --disk.")
-                            .formatted(
-                                    key.fileName(),
-                                    key.modelId(),
-                                    ByteSizes.formatRoundedUp(bytes),
-                                    ByteSizes.format(index.maxBytes()),
-                                    reservation.pinnedBytes() == 0
-                                            ? ""
-                                            : " in addition to the %s of shards that are in use or have no other copy"
-                                                    .formatted(
-                                                            ByteSizes.format(
-                                                                    reservation.pinnedBytes()))));
         }
     }
 
+    private StoreException outOfSpace(StoredKey key, long bytes, long keptBytes) {
+        String kept =
+                keptBytes == 0
+                        ? ""
+                        : " in addition to the %s of shards that are in use or have no other copy"
+                                .formatted(ByteSizes.format(keptBytes));
+        return new StoreException(
+                "%s of %s needs %s of disk, which is more than the %s that may be used%s. Allow more with --disk."
+                        .formatted(
+                                key.fileName(),
+                                key.modelId(),
+                                ByteSizes.formatRoundedUp(bytes),
+                                ByteSizes.format(index.maxBytes()),
+                                kept));
+    }
+
+    private void deleteEvicted(StoredKey key) {
+        try {
+            paths(key).delete();
+        } catch (IOException e) {
+            LOG.warn("{} could not be deleted: {}", key.fileName(), e.toString());
+        }
+        index.onEvicted(key, 0);
+    }
+
+    /** Keeps what an interrupted move has left of an evicted file, for the next attempt. */
+    private void keepRemainder(StoredKey key) {
+        try {
+            long bytes = Math.max(size(paths(key).file()), partialBytes(paths(key)));
+            if (bytes > 0) {
+                index.onEvicted(key, bytes);
+                return;
+            }
+        } catch (IOException e) {
+            LOG.warn("{} cannot be read: {}", key.fileName(), e.toString());
+        }
+        deleteEvicted(key);
+    }
+
+    /** Completes a file, and removes each of the evicted files from the list once it is deleted. */
     private void download(
             StoredKey key,
             ShardLayout layout,
+            List<StoreIndex.OtherFile> evicted,
             PieceFetcher fetcher,
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
         StoredPaths paths = paths(key);
+        PieceIndex pieces = PieceIndex.of(layout);
         try {
-            if (prepare(paths, layout, progress, cancellation)) {
-                return;
+            if (!prepare(paths, layout, progress, cancellation)) {
+                index.update(key, pieces, false);
+                try (PartialFile file =
+                        PartialFile.open(paths, layout, opener, progress, cancellation)) {
+                    salvage(new PieceSalvage(file, cancellation), pieces, evicted);
+                    new ParallelFetch(fetcher, cancellation).run(file.missing());
+                    file.finish();
+                }
+                FileStamp.ofNewFile(paths.file()).save(paths, time.now());
             }
-            index.invalidate(key);
-            try (PartialFile file =
-                    PartialFile.open(paths, layout, opener, progress, cancellation)) {
-                new ParallelFetch(fetcher, cancellation).run(file.missing());
-                file.finish();
+            index.update(key, pieces, true);
+            while (!evicted.isEmpty()) {
+                deleteEvicted(evicted.removeFirst().key());
             }
         } catch (IOException e) {
             throw toStoreException(key, paths, e);
+        }
+    }
+
+    private void salvage(
+            PieceSalvage salvage, PieceIndex pieces, List<StoreIndex.OtherFile> evicted)
+            throws IOException {
+        while (!evicted.isEmpty()) {
+            StoreIndex.OtherFile file = evicted.getFirst();
+            salvage.moveFrom(paths(file.key()), Objects.requireNonNull(file.pieces()));
+            deleteEvicted(evicted.removeFirst().key());
+        }
+        List<StoreIndex.OtherFile> abandoned = index.pinAbandoned(pieces);
+        try {
+            for (StoreIndex.OtherFile file : abandoned) {
+                salvage.copyFrom(paths(file.key()), Objects.requireNonNull(file.pieces()));
+            }
+        } finally {
+            abandoned.forEach(file -> index.unpin(file.key()));
+        }
+    }
+
+    /**
+     * Verifies a complete file, which may be in use, unless that was done within {@code maxAge}.
+     *
+     * @return false if it is damaged; the next {@link #obtain} repairs it
+     */
+    public boolean scrub(StoredKey key, Duration maxAge, Cancellation cancellation) {
+        StoredPaths paths = paths(key);
+        if (FileStamp.verifiedAt(paths)
+                .filter(at -> Duration.between(at, time.now()).abs().compareTo(maxAge) < 0)
+                .isPresent()) {
+            return true;
+        }
+        PieceIndex pieces = index.pinComplete(key).orElse(null);
+        if (pieces == null) {
+            return true;
+        }
+        try {
+            FileStamp stamp = FileStamp.of(paths.file());
+            if (FileVerifier.validPieces(paths, pieces.pieces(), FetchProgress.NONE, cancellation)
+                            .size()
+                    == pieces.pieces().size()) {
+                stamp.save(paths, time.now());
+                return true;
+            }
+        } catch (NoSuchFileException e) {
+            return true; // a loaded shard outlives its file
+        } catch (IOException e) {
+            LOG.warn("{} cannot be read: {}", paths.file(), e.toString());
+        } finally {
+            index.unpin(key);
+        }
+        distrust(key);
+        return false;
+    }
+
+    /** Makes the next {@link #obtain} verify a file even if it seems unchanged. */
+    public void distrust(StoredKey key) {
+        try {
+            Files.deleteIfExists(paths(key).stamp());
+        } catch (IOException e) {
+            LOG.warn("{} could not be deleted: {}", paths(key).stamp(), e.toString());
         }
     }
 
@@ -315,7 +464,7 @@ public final class TensorStore implements TensorCatalog {
         }
         Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
         return Files.exists(paths.file())
-                && FileVerifier.verify(paths, layout, progress, cancellation);
+                && FileVerifier.verify(paths, layout, progress, cancellation, time.now());
     }
 
     /** Converts an I/O error into a user-facing one. If the disk is full, deletes the download. */
@@ -362,9 +511,7 @@ public final class TensorStore implements TensorCatalog {
 
     @Override
     public Optional<Handle> findInAnyVersion(String modelId, Piece piece) {
-        return index.locateAndPin(
-                        other -> ShardKey.haveSameName(modelId, other), piece::hasSameContent)
-                .flatMap(this::open);
+        return index.locateAndPin(_ -> true, piece::hasSameContent).flatMap(this::open);
     }
 
     private Optional<Handle> open(StoreIndex.Location location) {

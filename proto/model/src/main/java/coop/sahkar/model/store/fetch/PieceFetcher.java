@@ -137,7 +137,10 @@ public final class PieceFetcher implements AutoCloseable {
             selector.onSuccess(source);
             return true;
         }
-        if (sentAll) {
+        if (source.isLocal()) {
+            // One damaged piece on the disk says nothing about the others.
+            selector.onMissingPiece(source, target.piece());
+        } else if (sentAll) {
             String reason = "the data that it sent for %s does not match the manifest's checksum";
             LOG.warn("{}: {}", source.address(), reason.formatted(target.piece().description()));
             selector.abandon(source, reason.formatted(target.piece().description()));

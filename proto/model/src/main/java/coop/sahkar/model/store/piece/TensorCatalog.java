@@ -27,7 +27,7 @@ public interface TensorCatalog {
      */
     Optional<Handle> find(String modelId, String piece);
 
-    /** Opens a piece of this model, or an equal piece of another version with the same name. */
+    /** Opens a piece of this model, or an equal piece of another model. */
     default Optional<Handle> findInAnyVersion(String modelId, Piece piece) {
         return find(modelId, piece.name());
     }

@@ -73,6 +73,9 @@ public final class ServedCopy implements AutoCloseable {
                                 .map(piece -> new ShardLayout.PlacedPiece(piece, piece.offset()))
                                 .toList());
         TensorStore store = TensorStore.open(folder, Long.MAX_VALUE, options.time());
+        // Nothing verifies a copy in the background.
+        store.distrust(weights(manifest));
+        store.distrust(StoredKey.projector(manifest.id()));
         List<Source> opened = new ArrayList<>();
         others.stream()
                 .filter(other -> ShardKey.haveSameName(other.manifest.id(), manifest.id()))

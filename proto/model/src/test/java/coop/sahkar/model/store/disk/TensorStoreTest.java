@@ -19,14 +19,19 @@ import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class TensorStoreTest {
     private static final FetchPolicy QUICK =
@@ -165,8 +170,21 @@ class TensorStoreTest {
     }
 
     @Test
-    void reportsProgressWhileItChecksWhatItHasAfterARestart() throws Exception {
+    void verifiesAFileOfAnOlderReleaseOnceAndThenTrustsIt() throws Exception {
         obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
+        Files.delete(paths(KEY).stamp());
+        assertThat(progressAfterRestart())
+                .isSorted()
+                .anyMatch(done -> done > 0 && done < totalPieceBytes())
+                .endsWith(totalPieceBytes());
+        assertThat(progressAfterRestart()).containsExactly(totalPieceBytes());
+    }
+
+    private StoredPaths paths(StoredKey key) {
+        return StoredPaths.of(directory.resolve(key.modelId()), key.fileName());
+    }
+
+    private List<Long> progressAfterRestart() throws Exception {
         List<Long> seen = new ArrayList<>();
         PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(), QUICK, TestDefaults.TIME);
         TensorStore.open(directory, AMPLE, TestDefaults.TIME)
@@ -177,10 +195,7 @@ class TensorStoreTest {
                         (done, _) -> seen.add(done),
                         new Cancellation())
                 .close();
-        assertThat(seen)
-                .isSorted()
-                .anyMatch(done -> done > 0 && done < totalPieceBytes())
-                .endsWith(totalPieceBytes());
+        return seen;
     }
 
     @Test
@@ -384,5 +399,151 @@ class TensorStoreTest {
                         new Cancellation())
                 .close();
         assertThat(seen).hasSizeGreaterThan(10).last().isEqualTo(totalPieceBytes());
+    }
+
+    @Test
+    void scrubbingFindsDamageThatLeftSizeAndTimesUnchanged() throws Exception {
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
+        obtain(store).close();
+        ShardLayout.PlacedPiece damaged = file.layout().pieces().get(2);
+        damage(paths(KEY).file(), damaged.position());
+        FileStamp.of(paths(KEY).file())
+                .save(paths(KEY), TestDefaults.TIME.now().minus(Duration.ofDays(2)));
+        source.bytesSent.set(0);
+
+        assertThat(store.scrub(KEY, Duration.ofDays(3), new Cancellation())).as("not due").isTrue();
+        assertThat(store.scrub(KEY, Duration.ofDays(1), new Cancellation())).isFalse();
+        obtain(store).close();
+        assertThat(source.bytesSent).hasValue(damaged.piece().bytes());
+        assertThat(store.scrub(KEY, Duration.ZERO, new Cancellation())).isTrue();
+    }
+
+    private static final int LAYER_BYTES = 10_000;
+    private final Pieces.File layers =
+            Pieces.file(3, IntStream.generate(() -> LAYER_BYTES).limit(14).toArray());
+    private final FakeSource hub = new FakeSource("hub", layers.bytes());
+
+    private static ShardKey shard(int first, int end) {
+        return new ShardKey(Pieces.MODEL, new Span(first, end));
+    }
+
+    private void obtainLayers(
+            TensorStore store,
+            String modelId,
+            Span span,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws Exception {
+        ShardLayout layout =
+                new Pieces.File(layers.bytes(), layers.pieces().subList(span.first(), span.end()))
+                        .layout();
+        PieceFetcher fetcher =
+                new PieceFetcher(
+                        modelId, List.of(new LocalSource(store), hub), QUICK, TestDefaults.TIME);
+        try (StoredFile stored =
+                store.obtain(
+                        StoredKey.shard(modelId, span), layout, fetcher, progress, cancellation)) {
+            assertThat(stored.path()).hasBinaryContent(layers.assembled(layout));
+        }
+    }
+
+    private void obtainLayers(TensorStore store, int first, int end) throws Exception {
+        obtainLayers(
+                store, Pieces.MODEL, new Span(first, end), FetchProgress.NONE, new Cancellation());
+    }
+
+    /** Starts to obtain a shard, and cancels that once it has this many layers. */
+    private void abandon(TensorStore store, Span span, int afterLayers) {
+        Cancellation cancellation = new Cancellation();
+        FetchProgress progress =
+                (done, _) -> {
+                    if (done >= (long) afterLayers * LAYER_BYTES) {
+                        cancellation.cancel();
+                    }
+                };
+        assertThatThrownBy(() -> obtainLayers(store, Pieces.MODEL, span, progress, cancellation))
+                .isInstanceOf(CancellationException.class);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 10, 2", "4, 14, 2", "2, 13, 1", "3, 11, 0"})
+    void aMovedBoundaryFetchesOnlyTheMovedLayersOnATightDisk(int first, int end, int moved)
+            throws Exception {
+        TensorStore store = TensorStore.open(directory, 12 * LAYER_BYTES, TestDefaults.TIME);
+        obtainLayers(store, 2, 12);
+        hub.bytesSent.set(0);
+        obtainLayers(store, first, end);
+        assertThat(hub.bytesSent).hasValue((long) moved * LAYER_BYTES);
+        assertThat(store.shards()).containsExactly(shard(first, end));
+        assertThat(stored()).noneMatch(name -> name.contains("blocks-2-12"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anInterruptedMoveStaysWithinTheLimitAndResumes(boolean restart) throws Exception {
+        TensorStore store = TensorStore.open(directory, 12 * LAYER_BYTES, TestDefaults.TIME);
+        obtainLayers(store, 2, 12);
+        hub.bytesSent.set(0);
+        abandon(store, new Span(4, 14), 4);
+        assertThat(Files.size(paths(StoredKey.shard(Pieces.MODEL, new Span(2, 12))).partial()))
+                .isLessThan(5 * LAYER_BYTES);
+        assertThat(store.shards()).isEmpty();
+
+        obtainLayers(
+                restart ? TensorStore.open(directory, 12 * LAYER_BYTES, TestDefaults.TIME) : store,
+                4,
+                14);
+        assertThat(hub.bytesSent).hasValue(2 * LAYER_BYTES);
+    }
+
+    @Test
+    void aMoveEvictsTheOldShardRatherThanAnOlderUnrelatedOne() throws Exception {
+        TensorStore store = TensorStore.open(directory, 14 * LAYER_BYTES, TestDefaults.TIME);
+        obtainLayers(store, 8, 14);
+        obtainLayers(store, 0, 4);
+        obtainLayers(store, 0, 5);
+        assertThat(store.shards()).containsExactly(shard(0, 5), shard(8, 14));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {12, 30})
+    void anotherModelWithTheSameTensorsFetchesOnlyADamagedOne(int diskLayers) throws Exception {
+        TensorStore store =
+                TensorStore.open(directory, (long) diskLayers * LAYER_BYTES, TestDefaults.TIME);
+        obtainLayers(store, 0, 10);
+        damage(paths(StoredKey.shard(Pieces.MODEL, new Span(0, 10))).file(), LAYER_BYTES / 2);
+        hub.bytesSent.set(0);
+        obtainLayers(
+                store,
+                "other@" + "cd".repeat(32),
+                new Span(0, 10),
+                FetchProgress.NONE,
+                new Cancellation());
+        assertThat(hub.bytesSent).hasValue(LAYER_BYTES);
+    }
+
+    @Test
+    void anAbandonedDownloadSuppliesAnOverlappingShardAndIsKept() throws Exception {
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
+        abandon(store, new Span(0, 10), 7);
+        hub.bytesSent.set(0);
+        obtainLayers(store, 0, 11);
+        assertThat(hub.bytesSent.get())
+                .as("up to three layers were incomplete")
+                .isLessThanOrEqualTo(7 * LAYER_BYTES);
+        assertThat(paths(StoredKey.shard(Pieces.MODEL, new Span(0, 10))).partial()).exists();
+    }
+
+    @Test
+    void aPrefetchEvictsNoAssignedShardButGivesWayToOne() throws Exception {
+        TensorStore store = TensorStore.open(directory, 9 * LAYER_BYTES, TestDefaults.TIME);
+        store.setWanted(List.of(shard(0, 4)), List.of(shard(4, 8), shard(8, 12)));
+        obtainLayers(store, 0, 4);
+        obtainLayers(store, 4, 8);
+        assertThatThrownBy(() -> obtainLayers(store, 8, 12)).hasMessageContaining("--disk");
+
+        store.setWanted(List.of(shard(0, 4), shard(8, 12)), List.of(shard(4, 8)));
+        obtainLayers(store, 8, 12);
+        assertThat(store.shards()).containsExactly(shard(0, 4), shard(8, 12));
     }
 }
