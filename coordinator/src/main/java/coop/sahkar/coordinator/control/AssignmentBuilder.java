@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.PlannedPrefetches;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -9,10 +10,12 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AssignedDraft;
 import coop.sahkar.proto.v1.Assignment;
+import coop.sahkar.proto.v1.Prefetches;
 import coop.sahkar.proto.v1.TicketKey;
 import java.util.ArrayList;
 import java.util.List;
@@ -38,6 +41,7 @@ final class AssignmentBuilder {
     private final PoolState state;
     private final SortedMap<String, WorkerPresence> presence;
     private final BiFunction<String, ModelRecord, List<String>> publishedSources;
+    private PlannedPrefetches.Snapshot prefetches = PlannedPrefetches.Snapshot.NONE;
     private @Nullable ModelHolders holders;
 
     /** Creates a builder for one snapshot of the state and the workers. */
@@ -59,6 +63,12 @@ final class AssignmentBuilder {
         this.presence = presence;
     }
 
+    /** Includes the shards that workers should download ahead of a change. */
+    AssignmentBuilder prefetching(PlannedPrefetches.Snapshot planned) {
+        prefetches = planned;
+        return this;
+    }
+
     /** Computed lazily: only needed if a worker has something to fetch or has shards on disk. */
     private ModelHolders holders() {
         ModelHolders cached = holders;
@@ -77,7 +87,27 @@ final class AssignmentBuilder {
                         .addAllTicketKeys(ticketKeys(state));
         shards(workerId).forEach(assignment::addShards);
         lastCopies(workerId).forEach(assignment::addLastCopies);
+        if (prefetches.leading()) {
+            assignment.setPrefetches(Prefetches.newBuilder().addAllShards(prefetches(workerId)));
+        }
         return assignment.build();
+    }
+
+    private List<coop.sahkar.proto.v1.AssignedShard> prefetches(String workerId) {
+        List<coop.sahkar.proto.v1.AssignedShard> shards = new ArrayList<>();
+        for (HeldShard prefetch : prefetches.of(workerId)) {
+            ModelRecord model = state.models().get(prefetch.modelId());
+            if (model != null && shards.size() < Limits.MAX_ASSIGNED_SHARDS) {
+                AssignedShard shard = new AssignedShard(model.id(), prefetch.span(), 0);
+                shards.add(shard(workerId, shard, model).toBuilder().clearDraft().build());
+            }
+        }
+        return shards;
+    }
+
+    /** Returns the assigned shards and the prefetches. */
+    private Stream<coop.sahkar.proto.v1.AssignedShard> downloads(String workerId) {
+        return Stream.concat(shards(workerId).stream(), prefetches(workerId).stream());
     }
 
     /**
@@ -193,15 +223,18 @@ final class AssignmentBuilder {
             return false;
         }
         String relayed = PEER_SCHEME + source.endpoint();
-        return shards(workerId).stream()
+        return downloads(workerId)
                 .anyMatch(s ->
                         s.getSourcesList().contains(relayed)
                                 || s.getDraft().getSourcesList().contains(relayed));
     }
 
-    /** Returns whether a worker is assigned a shard of the model, or runs it as a draft model. */
+    /**
+     * Returns whether a worker is assigned or prefetches a shard of the model, or runs it as a
+     * draft model.
+     */
     boolean needsModel(String workerId, String modelId) {
-        return shards(workerId).stream()
+        return downloads(workerId)
                 .anyMatch(s ->
                         s.getModelId().equals(modelId)
                                 || s.getDraft().getModelId().equals(modelId));

@@ -276,8 +276,11 @@ public final class PoolStatusView {
                             hasReported ? liveness.clockMillis() - live.lastHeardMillis() : 0)
                     .addAllLatencies(
                             LatencyAdapter.of(latencies, worker.id(), liveness.clockMillis()))
+                    .addAllPrefetches(
+                            live.prefetches().stream().map(WorkerAdapter::report).toList())
                     .addAllShards(live.shards().stream().map(WorkerAdapter::report).toList());
             Arrays.stream(Capability.values())
+                    .filter(capability -> capability != Capability.PREFETCH)
                     .filter(capability -> live.isReporting() && !live.traits().has(capability))
                     .forEach(capability -> status.addMissingCapabilities(capability.wireName()));
         }

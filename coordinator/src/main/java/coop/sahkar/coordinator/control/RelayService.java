@@ -115,7 +115,8 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         String target = dial.getTargetId();
         if (!dial.hasTicket()) {
             AssignmentBuilder assignments =
-                    new AssignmentBuilder(pool.state(), liveness.snapshot());
+                    new AssignmentBuilder(pool.state(), liveness.snapshot())
+                            .prefetching(liveness.prefetches().get());
             boolean isShardSource =
                     publishers
                             .modelOf(target)

@@ -69,16 +69,27 @@ final class WorkerAdapter {
      * @throws IllegalArgumentException if the report exceeds a limit
      */
     static List<ShardStatus> shards(WorkerReport report) {
-        if (report.getShardsCount() > MAX_SHARDS) {
+        return shards(report.getShardsList());
+    }
+
+    /**
+     * Converts the reported prefetches.
+     *
+     * @throws IllegalArgumentException if the report exceeds a limit
+     */
+    static List<ShardStatus> prefetches(WorkerReport report) {
+        return shards(report.getPrefetchesList()).stream()
+                .filter(shard -> shard.phase() == Phase.FETCHING || shard.phase() == Phase.FAILED)
+                .toList();
+    }
+
+    private static List<ShardStatus> shards(List<ShardReport> reports) {
+        if (reports.size() > MAX_SHARDS) {
             throw new IllegalArgumentException(
                     "a report lists %d shards; at most %d are allowed"
-                            .formatted(report.getShardsCount(), MAX_SHARDS));
+                            .formatted(reports.size(), MAX_SHARDS));
         }
-        List<ShardStatus> shards = new ArrayList<>(report.getShardsCount());
-        for (ShardReport shard : report.getShardsList()) {
-            shards.add(shard(shard));
-        }
-        return shards;
+        return reports.stream().map(WorkerAdapter::shard).toList();
     }
 
     /** Returns the GPU memory that the worker contributes. */

@@ -301,6 +301,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private void applyReport(WorkerReport report) {
         List<ShardStatus> shards = WorkerAdapter.shards(report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
+        leases().setPrefetches(workerId, lease, WorkerAdapter.prefetches(report));
         leases().setGpuMemory(workerId, lease, WorkerAdapter.gpuMemory(report));
         DonorTerms terms = report.getTerms();
         if (terms.getOpenHours().size() > PoolCapacity.WEEK_HOURS / Byte.SIZE) {

@@ -134,6 +134,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         this.placeable = placeable;
         this.sender = time.newScheduler("sahkar-assignments");
         log.onChange(this::requestSend);
+        liveness.prefetches().onChange(this::requestSend);
 
         var _ =
                 sender.scheduleWithFixedDelay(
@@ -444,10 +445,12 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
 
         AssignmentBuilder assignments =
                 new AssignmentBuilder(
-                        state,
-                        presence,
-                        (id, model) ->
-                                sources.of(model, origins.getOrDefault(id, PeerOrigin.LOCAL)));
+                                state,
+                                presence,
+                                (id, model) ->
+                                        sources.of(
+                                                model, origins.getOrDefault(id, PeerOrigin.LOCAL)))
+                        .prefetching(liveness.prefetches().get());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
             Exclusion exclusion = state.members().excluded().get(id);

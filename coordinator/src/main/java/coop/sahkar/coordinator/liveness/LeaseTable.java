@@ -58,6 +58,7 @@ public final class LeaseTable {
         List<String> servedModels = List.of();
 
         List<HeldShard> onDisk = List.of();
+        List<ShardStatus> prefetches = List.of();
         long diskBytes;
         GpuMemory gpus = GpuMemory.NONE;
         WorkerTraits traits = WorkerTraits.NONE;
@@ -119,6 +120,7 @@ public final class LeaseTable {
         }
         setShards(workerId, lease, List.of());
         lease.onDisk = List.of();
+        lease.prefetches = List.of();
         lease.reservations.clear();
         return lease.streamId;
     }
@@ -192,6 +194,15 @@ public final class LeaseTable {
         Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
             lease.diskBytes = bytes;
+        }
+    }
+
+    /** Records the progress of a worker's prefetches. */
+    public synchronized void setPrefetches(
+            String workerId, long streamId, List<ShardStatus> prefetches) {
+        Lease lease = currentLease(workerId, streamId);
+        if (lease != null) {
+            lease.prefetches = List.copyOf(prefetches);
         }
     }
 
@@ -464,7 +475,8 @@ public final class LeaseTable {
                 state == State.CONNECTED || state == State.LEAVING ? lease.onDisk : List.of(),
                 lease.diskBytes,
                 lease.gpus,
-                lease.traits);
+                lease.traits,
+                state == State.CONNECTED ? lease.prefetches : List.of());
     }
 
     private static Reach reach(Lease lease) {

@@ -19,6 +19,7 @@ public final class Liveness {
     private final PoolView pool;
     private final LeaseTable leases;
     private final LongSupplier clockMillis;
+    private final PlannedPrefetches prefetches = new PlannedPrefetches();
 
     /**
      * Creates a view of the given leases.
@@ -84,6 +85,10 @@ public final class Liveness {
 
     public LeaseTable leases() {
         return leases;
+    }
+
+    public PlannedPrefetches prefetches() {
+        return prefetches;
     }
 
     /** Returns the current time on the lease clock. */

@@ -19,6 +19,7 @@ import java.util.Map;
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
  * @param gpus the GPU memory it contributes
  * @param traits its capabilities and its schedule
+ * @param prefetches its downloads of shards that are not assigned yet, as last reported
  */
 public record WorkerPresence(
         String workerId,
@@ -32,7 +33,8 @@ public record WorkerPresence(
         List<HeldShard> onDisk,
         long diskBytes,
         GpuMemory gpus,
-        WorkerTraits traits) {
+        WorkerTraits traits,
+        List<ShardStatus> prefetches) {
 
     /** The liveness state of a worker. */
     public enum State {
@@ -81,6 +83,37 @@ public record WorkerPresence(
         shards = List.copyOf(shards);
         onDisk = List.copyOf(onDisk);
         unreported = Map.copyOf(unreported);
+        prefetches = List.copyOf(prefetches);
+    }
+
+    /** Creates the presence of a worker without prefetches. */
+    public WorkerPresence(
+            String workerId,
+            State state,
+            long lastHeardMillis,
+            List<ShardStatus> shards,
+            long generation,
+            Map<ShardKey, UnreportedLoad> unreported,
+            Reach reach,
+            String endpoint,
+            List<HeldShard> onDisk,
+            long diskBytes,
+            GpuMemory gpus,
+            WorkerTraits traits) {
+        this(
+                workerId,
+                state,
+                lastHeardMillis,
+                shards,
+                generation,
+                unreported,
+                reach,
+                endpoint,
+                onDisk,
+                diskBytes,
+                gpus,
+                traits,
+                List.of());
     }
 
     /** Returns the shard's load that the last report does not reflect yet. */

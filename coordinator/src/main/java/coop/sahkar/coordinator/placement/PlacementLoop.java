@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PlannedPrefetches;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
@@ -116,6 +117,9 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             reasons = controller.reasons();
             draining = frozen ? Set.of() : controller.draining();
             proposals.forEach(this::propose);
+            // After the proposals, so that a prefetch is assigned before it leaves the list.
+            liveness.prefetches()
+                    .set(new PlannedPrefetches.Snapshot(controller.prefetches(), isLeader));
         } catch (LogUnavailableException e) {
             LOG.warn(
                     "a placement could not be adopted and will be tried again: {}", e.getMessage());

@@ -93,6 +93,9 @@ final class ReportHistory {
             for (ShardStatus shard : worker.shards()) {
                 observe(worker.workerId(), shard, newRows, now);
             }
+            for (ShardStatus prefetch : worker.prefetches()) {
+                observe(worker.workerId(), prefetch, newRows, now);
+            }
         }
         rows = newRows;
         demands.values().forEach(ReportHistory::quantize);

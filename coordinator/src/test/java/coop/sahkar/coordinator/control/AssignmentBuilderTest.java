@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.PlannedPrefetches;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -56,6 +57,28 @@ class AssignmentBuilderTest {
         assertThat(kept.getShardsList())
                 .extracting(AssignedShard::getModelId)
                 .containsExactly("whole");
+    }
+
+    @Test
+    void onlyTheLeaderSendsPrefetchesButEveryCoordinatorRelaysThem() {
+        place();
+        online("far", Reach.RELAYED, serving(SMALL, new Span(1, 2)));
+        SortedMap<String, List<HeldShard>> planned =
+                new TreeMap<>(Map.of("tail", List.of(new HeldShard(SMALL.id(), new Span(0, 2)))));
+        AssignmentBuilder leader =
+                assignments().prefetching(new PlannedPrefetches.Snapshot(planned, true));
+        assertThat(leader.of("tail").getShardsList())
+                .isEqualTo(assignments().of("tail").getShardsList());
+        assertThat(leader.of("tail").getPrefetches().getShards(0).getSourcesList())
+                .containsExactly("http://h/small", "sahkar://relay/far");
+        assertThat(leader.of("head").hasPrefetches()).as("an empty list").isTrue();
+
+        AssignmentBuilder follower =
+                assignments().prefetching(new PlannedPrefetches.Snapshot(planned, false));
+        assertThat(follower.of("tail").hasPrefetches()).isFalse();
+        assertThat(follower.hasRelayedSource("tail", "far")).isTrue();
+        assertThat(follower.needsModel("tail", SMALL.id())).isTrue();
+        assertThat(follower.needsModel("head", SMALL.id())).isFalse();
     }
 
     @Test

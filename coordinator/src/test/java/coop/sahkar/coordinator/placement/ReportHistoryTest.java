@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
@@ -69,6 +70,35 @@ class ReportHistoryTest {
         observe(Phase.FAILED);
         pool = poolOf(MODEL);
         assertThat(isBackedOffAfter(1)).isFalse();
+    }
+
+    @Test
+    void aFailedPrefetchCountsAsAFailedShard() {
+        LeaseTable leases = new LeaseTable(now);
+        ShardStatus prefetch =
+                ShardStatusFixture.of(
+                        MODEL.id(),
+                        new Span(2, 6),
+                        Phase.FAILED,
+                        0,
+                        0,
+                        "no source",
+                        0,
+                        0,
+                        0,
+                        0,
+                        0,
+                        0,
+                        TokenTimings.UNKNOWN);
+        leases.setPrefetches("w", leases.attached("w", now), List.of(prefetch));
+        WorkerPresence worker = leases.presence("w", 1_000, 1_000, now);
+        history.observe(
+                PlacementSnapshotFixture.of(pool, new TreeMap<>(), new TreeSet<>(), true, now),
+                List.of(worker));
+        assertThat(worker.shards()).isEmpty();
+        assertThat(history.failedShards().get("w"))
+                .extracting(shard -> shard.span())
+                .containsExactly(new Span(2, 6));
     }
 
     private static PoolState poolOf(ModelRecord model) {

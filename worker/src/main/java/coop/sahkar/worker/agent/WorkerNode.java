@@ -438,6 +438,11 @@ public final class WorkerNode implements AutoCloseable {
         return host.shards();
     }
 
+    /** The progress of the shards that are downloaded ahead of a change. */
+    public List<ShardStatus> prefetches() {
+        return host.prefetches();
+    }
+
     /** True if a coordinator has admitted this worker. */
     public boolean isAttached() {
         return links.isAttached();
@@ -488,6 +493,7 @@ public final class WorkerNode implements AutoCloseable {
                         .setHandoverSeconds(handoverSeconds())
                         .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
+        host.prefetches().forEach(shard -> report.addPrefetches(shard.toReport()));
         store.shards().stream()
                 .limit(Limits.MAX_HELD_SHARDS)
                 .map(held ->
@@ -542,6 +548,7 @@ public final class WorkerNode implements AutoCloseable {
                     cache.allowDisk(assignment.getCacheOnDisk());
                 }
                 host.assign(desired);
+                host.prefetch(coordinator, AssignmentAdapter.prefetches(assignment));
             } catch (IllegalArgumentException e) {
                 LOG.warn("{} sent an invalid assignment: {}", coordinator, e.getMessage());
             }
@@ -580,6 +587,7 @@ public final class WorkerNode implements AutoCloseable {
         @Override
         public void onDetached(String coordinator, String reason, DetachCause cause) {
             time.onDetached(coordinator);
+            host.prefetch(coordinator, Optional.empty());
             if (cause == DetachCause.CERTIFICATE_DATES) {
                 time.reset();
             }

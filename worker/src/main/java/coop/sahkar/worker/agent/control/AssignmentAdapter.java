@@ -10,6 +10,7 @@ import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** Converts and validates assignments received over the wire. */
@@ -47,6 +48,27 @@ public final class AssignmentAdapter {
                             shard.getMtp()));
         }
         return new DesiredState(wire.getGeneration(), shards);
+    }
+
+    /**
+     * Reads the shards to download ahead of a change; empty unless the leader sent the assignment.
+     *
+     * @throws IllegalArgumentException if an entry is not a valid shard
+     */
+    public static Optional<List<DesiredShard>> prefetches(Assignment wire) {
+        List<DesiredShard> shards =
+                wire.getPrefetches().getShardsList().stream()
+                        .limit(Limits.MAX_ASSIGNED_SHARDS)
+                        .map(shard ->
+                                new DesiredShard(
+                                        new ShardKey(
+                                                shard.getModelId(), Wire.fromWire(shard.getSpan())),
+                                        0,
+                                        limitSources(shard.getSourcesList()),
+                                        null,
+                                        shard.getMtp()))
+                        .toList();
+        return wire.hasPrefetches() ? Optional.of(shards) : Optional.empty();
     }
 
     /**

@@ -57,7 +57,7 @@ final class HostedDraft {
         weights.free(spec.name());
         ShardFetcher.FetchedDraft file = fetched;
         if (file != null) {
-            file.stored().close();
+            weights.whenFreed(file.stored()::close);
         }
     }
 }

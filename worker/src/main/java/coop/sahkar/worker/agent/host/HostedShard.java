@@ -117,7 +117,8 @@ final class HostedShard {
         weights.free(key().description());
         ShardFetcher.Fetched file = fetched;
         if (file != null) {
-            file.unpin();
+            // Eviction may truncate the file, which must not be mapped any more by then.
+            weights.whenFreed(file::unpin);
         }
     }
 }

@@ -6,6 +6,8 @@ import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.StoredFile;
+import coop.sahkar.model.store.disk.StoredKey;
+import coop.sahkar.model.store.disk.TensorStore;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.FetchProgress;
 import coop.sahkar.model.store.piece.StoreException;
@@ -13,11 +15,13 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.reconcile.DesiredDraft;
+import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.Reconciler;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTemplates;
 import coop.sahkar.worker.relay.TunneledSources;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.function.BiConsumer;
@@ -191,6 +195,43 @@ public final class ShardFetcher {
             stored.close();
             throw new StoreException("%s cannot be read: %s".formatted(stored.path(), e), e);
         }
+    }
+
+    /** Downloads a shard, and a head's projector, without keeping them pinned. */
+    void prefetch(DesiredShard spec, FetchProgress progress, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        GgufManifest manifest = manifests.get(spec.key().modelId());
+        Span span = spec.key().span();
+        if (span.isHead()
+                && manifest.projector().isPresent()
+                && options.imageProblem().isEmpty()
+                && manifest.takesImages(span)) {
+            // First, because the pool takes the shard's completion as the signal to load it.
+            try (TunneledSources sources = sourceConnector.apply(spec.sources())) {
+                store.obtainProjector(
+                                manifest, sources.addresses(), FetchProgress.NONE, cancellation)
+                        .close();
+            } catch (StoreException e) {
+                LOG.debug("the projector is fetched when its head is loaded", e);
+            }
+        }
+        obtain(manifest, span, spec.mtp() && options.mtp(), spec.sources(), progress, cancellation)
+                .close();
+    }
+
+    /** Verifies a loaded shard's files unless that was done recently; false if one is damaged. */
+    boolean scrub(HostedShard shard, Duration maxAge) {
+        String modelId = shard.key().modelId();
+        return files().scrub(
+                                StoredKey.shard(modelId, shard.key().span()),
+                                maxAge,
+                                shard.cancellation)
+                && (shard.imageEncoder().isEmpty()
+                        || files().scrub(StoredKey.projector(modelId), maxAge, shard.cancellation));
+    }
+
+    TensorStore files() {
+        return store.files();
     }
 
     /** A draft model on disk; its file is pinned until closed. */

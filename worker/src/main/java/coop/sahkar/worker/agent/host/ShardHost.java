@@ -9,6 +9,7 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
+import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
@@ -26,6 +27,7 @@ import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
+import java.time.Duration;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.ArrayList;
@@ -34,7 +36,9 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
@@ -49,12 +53,19 @@ import org.slf4j.LoggerFactory;
 public final class ShardHost implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ShardHost.class);
     private static final long TICK_MILLIS = 250;
+    private static final long SCRUB_POLL_MILLIS = 10 * 60_000;
+
+    /** How often a loaded shard's file is verified. Hashing slows generations, so they defer it. */
+    private static final Duration SCRUB_INTERVAL = Duration.ofDays(1);
+
+    private static final Duration BUSY_SCRUB_INTERVAL = Duration.ofDays(7);
     private static final List<ChatTurn> WARM_UP_CHAT = List.of(new ChatTurn("user", "Hello"));
 
     private final HostOptions options;
     private final HostPorts ports;
     private final ShardFetcher fetcher;
     private final DraftHost drafts;
+    private final Prefetcher prefetcher;
     private final Time time;
     private final ShardStateMachine machine;
 
@@ -69,6 +80,9 @@ public final class ShardHost implements AutoCloseable {
     /** True while a timer runs or a shard drains; an idle worker skips the ticks. */
     private boolean needsTicks;
 
+    private boolean leaving;
+    private volatile boolean scrubbing;
+
     /** Creates a host; call {@link #start} to run it. */
     public ShardHost(
             HostOptions options,
@@ -82,23 +96,26 @@ public final class ShardHost implements AutoCloseable {
         this.time = time;
         this.machine = new ShardStateMachine(options.drainMillis(), options.retry(), random);
         this.executor = time.newScheduler("shard-host");
-        this.drafts =
-                new DraftHost(
-                        options,
-                        fetcher,
-                        ports.loader(),
-                        change ->
-                                post(() -> {
-                                    change.run();
-                                    handle(new ShardStateMachine.Reconcile());
-                                }),
-                        time);
+        Executor reconciling =
+                change ->
+                        post(() -> {
+                            change.run();
+                            handle(new ShardStateMachine.Reconcile());
+                        });
+        this.drafts = new DraftHost(options, fetcher, ports.loader(), reconciling, time);
+        this.prefetcher = new Prefetcher(fetcher, options.retry(), reconciling, time);
     }
 
     public void start() {
         var _ =
                 executor.scheduleWithFixedDelay(
                         this::tick, TICK_MILLIS, TICK_MILLIS, TimeUnit.MILLISECONDS);
+        var _ =
+                executor.scheduleWithFixedDelay(
+                        this::startScrub,
+                        SCRUB_POLL_MILLIS,
+                        SCRUB_POLL_MILLIS,
+                        TimeUnit.MILLISECONDS);
     }
 
     /** Sets the desired shards, unless a newer placement generation is already known. */
@@ -109,6 +126,23 @@ public final class ShardHost implements AutoCloseable {
             }
             handle(new ShardStateMachine.Assigned(next));
         });
+    }
+
+    /**
+     * Sets the shards to download without loading them.
+     *
+     * @param shards empty if this coordinator is not the leader
+     */
+    public void prefetch(String coordinator, Optional<List<DesiredShard>> shards) {
+        post(() -> {
+            prefetcher.onList(coordinator, shards);
+            handle(new ShardStateMachine.Reconcile());
+        });
+    }
+
+    /** Returns the progress of every prefetch. */
+    public List<ShardStatus> prefetches() {
+        return prefetcher.status();
     }
 
     /** Returns the newest placement generation seen. */
@@ -143,7 +177,7 @@ public final class ShardHost implements AutoCloseable {
                                 .toList();
                 handle(new ShardStateMachine.Tick(idle));
             }
-            if (drafts.isRetryDue()) {
+            if (drafts.isRetryDue() || prefetcher.isDue()) {
                 handle(new ShardStateMachine.Reconcile());
             }
         } catch (RuntimeException e) {
@@ -172,6 +206,7 @@ public final class ShardHost implements AutoCloseable {
                 machine.handle(
                         event, options.lentBytes(), drafts.memoryBytes(), time.monotonicMillis());
         generation = machine.desired().generation();
+        fetcher.files().setWanted(assignedKeys(), prefetcher.requestedKeys());
         for (Effect effect : output.effects()) {
             try {
                 perform(effect);
@@ -187,9 +222,50 @@ public final class ShardHost implements AutoCloseable {
         }
     }
 
+    private List<ShardKey> assignedKeys() {
+        return machine.desired().shards().stream().map(DesiredShard::key).toList();
+    }
+
+    /** Verifies the files that are due in the background, since a load trusts an unchanged file. */
+    private void startScrub() {
+        if (scrubbing) {
+            return;
+        }
+        scrubbing = true;
+        List<HostedShard> serving =
+                snapshot.stream().filter(shard -> shard.phase == ShardPhase.SERVING).toList();
+        Thread.ofVirtual()
+                .name("scrub")
+                .start(() -> {
+                    try {
+                        serving.forEach(this::scrub);
+                    } finally {
+                        scrubbing = false;
+                    }
+                });
+    }
+
+    private void scrub(HostedShard shard) {
+        Duration maxAge = isGenerating() ? BUSY_SCRUB_INTERVAL : SCRUB_INTERVAL;
+        try {
+            if (!fetcher.scrub(shard, maxAge)) {
+                postFailure(
+                        shard,
+                        "its file was damaged on the disk and is being repaired; check the disk if this recurs");
+            }
+        } catch (CancellationException e) {
+            LOG.debug("verifying {} was cancelled", shard.key().description());
+        }
+    }
+
     private void publish() {
         machine.shards().forEach(state -> resources(state.shard()).update(state));
         drafts.reconcile(machine.desired(), hosted.values());
+        prefetcher.reconcile(
+                assignedKeys(),
+                leaving
+                        || hosted.values().stream()
+                                .anyMatch(shard -> shard.phase == ShardPhase.FETCHING));
         distributeSpareMemory();
         snapshot = List.copyOf(hosted.values());
         needsTicks =
@@ -438,7 +514,10 @@ public final class ShardHost implements AutoCloseable {
      * reject new sessions and unload after their last one.
      */
     public void leave() {
-        postEvent(new ShardStateMachine.Leave());
+        post(() -> {
+            leaving = true;
+            handle(new ShardStateMachine.Leave());
+        });
     }
 
     /** Unassigns all shards and ignores later assignments from the pool. */
@@ -465,6 +544,7 @@ public final class ShardHost implements AutoCloseable {
         List<HostedShard> all = new ArrayList<>();
         post(() -> {
             handle(new ShardStateMachine.Stop());
+            prefetcher.cancel();
             all.addAll(hosted.values());
             hosted.clear();
             snapshot = List.of();

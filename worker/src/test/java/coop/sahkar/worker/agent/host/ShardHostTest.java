@@ -12,6 +12,7 @@ import coop.sahkar.model.gguf.ManifestBuilder;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Projector;
+import coop.sahkar.model.gguf.TensorEntry;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.model.store.ShardStore;
@@ -46,10 +47,13 @@ import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -68,6 +72,7 @@ class ShardHostTest {
 
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final AtomicInteger changes = new AtomicInteger();
+    private final AtomicLong downloadedBytes = new AtomicLong();
     private final HostedHeads heads = new HostedHeads();
     private final StubStageLoader loader = new StubStageLoader();
     private final SessionDirectory sessionDirectory =
@@ -76,6 +81,8 @@ class ShardHostTest {
 
     private GgufManifest manifest;
     private ShardHost host;
+    private final AtomicReference<TensorStore> files = new AtomicReference<>();
+    private long diskBytes = 1L << 30;
 
     @BeforeAll
     static void serveModel(@TempDir Path shared) throws Exception {
@@ -147,11 +154,13 @@ class ShardHostTest {
                         Optional.empty(),
                         1000,
                         new Backoff(1000, 1000));
+        files.set(TensorStore.open(directory.resolve("store"), diskBytes, time));
         ShardStore store =
                 new ShardStore(
-                        TensorStore.open(directory.resolve("store"), 1L << 30, time),
+                        files(),
                         FetchPolicy.DEFAULT,
                         Transport.OPEN,
+                        downloadedBytes::addAndGet,
                         time);
         ShardHost created =
                 new ShardHost(
@@ -180,6 +189,10 @@ class ShardHostTest {
             throw new StoreException("nobody has the manifest");
         }
         return manifest;
+    }
+
+    private TensorStore files() {
+        return Objects.requireNonNull(files.get());
     }
 
     private Optional<HeadHost.HeadModel> head(int end) {
@@ -445,5 +458,104 @@ class ShardHostTest {
         host.assign(withDraftModel(want(2, key(0, 2))));
         await().until(() -> host.shards().getFirst().draftProblem().contains("incompatible"));
         await().untilAsserted(() -> assertThat(loader.open).hasValue(1));
+    }
+
+    private void prefetch(String coordinator, List<String> sources, ShardKey... keys) {
+        host.prefetch(
+                coordinator,
+                Optional.of(
+                        Arrays.stream(keys)
+                                .map(key -> new DesiredShard(key, 0, sources))
+                                .toList()));
+    }
+
+    @Test
+    void aPrefetchedShardIsNotLoadedUntilItIsAssignedAndThenNeedsNoDownload() {
+        host.assign(want(1, key(0, 2)));
+        prefetch("a", sources(), key(2, 4));
+        await().until(() -> files().shards().contains(key(2, 4)));
+        awaitPhases(ShardPhase.SERVING);
+        assertThat(loader.loaded).hasSize(1);
+        await().untilAsserted(() ->
+                assertThat(host.prefetches())
+                        .singleElement()
+                        .satisfies(shard ->
+                                assertThat(shard.bytesDone())
+                                        .isEqualTo(shard.bytesTotal())
+                                        .isPositive()));
+
+        long before = downloadedBytes.get();
+        host.assign(want(2, key(0, 2), key(2, 4)));
+        awaitPhases(ShardPhase.SERVING, ShardPhase.SERVING);
+        assertThat(host.prefetches()).isEmpty();
+        assertThat(downloadedBytes).hasValue(before);
+    }
+
+    @Test
+    void aFailedPrefetchIsReportedAndRetriedWithTheNewLeadersSources() {
+        prefetch("a", List.of(), key(2, 4));
+        await().until(() ->
+                host.prefetches().stream().anyMatch(shard -> shard.phase() == ShardPhase.FAILED));
+        assertThat(host.shards()).isEmpty();
+
+        host.prefetch("a", Optional.empty());
+        host.assign(want(2));
+        await().until(() -> host.generation() == 2);
+        assertThat(host.prefetches())
+                .as("between two leaders")
+                .singleElement()
+                .satisfies(shard -> assertThat(shard.failure()).contains("no source"));
+
+        prefetch("b", sources(), key(2, 4));
+        host.prefetch("c", Optional.empty());
+        host.assign(want(3));
+        await().until(() -> host.generation() == 3);
+        time.advance(Duration.ofMillis(1250));
+        await().until(() -> files().shards().contains(key(2, 4)));
+    }
+
+    @Test
+    void aMovedBoundaryFetchesOnlyTheMovedLayerOnADiskForOneShard() throws IOException {
+        host.assign(want(1, key(1, 4)));
+        awaitPhases(ShardPhase.SERVING);
+        host.close();
+        diskBytes = files().usedBytes() * 7 / 5;
+        host = host(1L << 30);
+        host.assign(want(1, key(1, 4)));
+        awaitPhases(ShardPhase.SERVING);
+        downloadedBytes.set(0);
+
+        host.assign(want(2, key(2, 5)));
+        await().until(() -> {
+            time.advance(Duration.ofMillis(100));
+            assertThat(host.shards()).extracting(ShardStatus::failure).allMatch(String::isEmpty);
+            return files().shards().equals(List.of(key(2, 5)));
+        });
+        awaitPhases(ShardPhase.SERVING);
+        assertThat(downloadedBytes)
+                .hasValue(
+                        manifest.tensors().stream()
+                                .filter(tensor -> tensor.name().startsWith("blk.4."))
+                                .mapToLong(TensorEntry::bytes)
+                                .sum());
+    }
+
+    @Test
+    void damageToALoadedShardIsFoundAndRepaired() throws IOException {
+        host.assign(want(1, key(2, 4)));
+        awaitPhases(ShardPhase.SERVING);
+        Path path = loader.loaded.getLast();
+        byte[] intact = Files.readAllBytes(path);
+        byte[] damaged = intact.clone();
+        damaged[damaged.length / 2] ^= 1;
+        Files.write(path, damaged);
+
+        time.advance(Duration.ofMinutes(10));
+        await().until(() -> host.shards().getFirst().failure().contains("damaged"));
+        await().until(() -> {
+            time.advance(Duration.ofSeconds(1));
+            return loader.loaded.size() == 2;
+        });
+        assertThat(path).hasBinaryContent(intact);
     }
 }

@@ -8,6 +8,8 @@ import coop.sahkar.donor.AutoUpgrade.Health;
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Supervisor;
 import coop.sahkar.model.store.piece.ShardKey;
+import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -273,6 +275,32 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
 
     @Override
     public String activity() {
+        return servingActivity()
+                + prefetchActivity(node().map(WorkerNode::prefetches).orElse(List.of()));
+    }
+
+    /**
+     * Describes the first prefetch that has started and is not complete; empty if there is none.
+     */
+    private static String prefetchActivity(List<ShardStatus> prefetches) {
+        for (ShardStatus shard : prefetches) {
+            if (shard.phase() == ShardPhase.FAILED) {
+                return "; cannot download %s: %s"
+                        .formatted(
+                                shard.key().description(), NetworkErrors.rewrite(shard.failure()));
+            }
+            if (shard.bytesDone() < shard.bytesTotal()) {
+                return "; downloading %s (%d%% of %s)"
+                        .formatted(
+                                shard.key().description(),
+                                100 * shard.bytesDone() / shard.bytesTotal(),
+                                ByteSizes.format(shard.bytesTotal()));
+            }
+        }
+        return "";
+    }
+
+    private String servingActivity() {
         List<ShardStatus> shards = shards();
         long layers =
                 shards.stream()
