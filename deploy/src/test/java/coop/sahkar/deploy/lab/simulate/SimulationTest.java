@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
@@ -230,6 +231,51 @@ class SimulationTest {
                                 .anyMatch(message ->
                                         message.contains("lets a leaver go before others serve")))
                 .isTrue();
+    }
+
+    @Test
+    void workersOfTheCurrentReleaseDownloadPrefetches() {
+        Supplier<PlacementStrategy> eager =
+                () ->
+                        new FaultyPlanner(
+                                PlacementStrategy.production(), UnaryOperator.identity()) {
+                            private final SortedMap<String, List<HeldShard>> wanted =
+                                    new TreeMap<>();
+
+                            @Override
+                            public List<Command> decide(PlacementSnapshot snapshot) {
+                                snapshot.state()
+                                        .models()
+                                        .values()
+                                        .forEach(model ->
+                                                wanted.put(
+                                                        "w00000",
+                                                        List.of(
+                                                                new HeldShard(
+                                                                        model.id(),
+                                                                        model.manifest()
+                                                                                .preferredCuts(0)
+                                                                                .span(0, 1)))));
+                                return super.decide(snapshot);
+                            }
+
+                            @Override
+                            public SortedMap<String, List<HeldShard>> prefetches() {
+                                return wanted;
+                            }
+                        };
+        List<String> trace = new ArrayList<>();
+        var _ =
+                Simulation.run(
+                        Scenario.sized(SEED, 4, 1, 0.01),
+                        trace::add,
+                        eager,
+                        MessageInterceptor.PASS_THROUGH);
+        assertThat(trace)
+                .filteredOn(line -> line.contains("has prefetched"))
+                .singleElement()
+                .asString()
+                .contains("w00000");
     }
 
     /** Returns the failure message of a run; empty if it passes. */
@@ -479,6 +525,11 @@ class SimulationTest {
         @Override
         public SortedMap<String, String> shortfalls() {
             return planning.shortfalls();
+        }
+
+        @Override
+        public SortedMap<String, List<HeldShard>> prefetches() {
+            return planning.prefetches();
         }
     }
 

@@ -1,8 +1,10 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.deploy.lab.common.EventScheduler;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.List;
 
 /**
  * The network path between one worker and one coordinator; "up" is towards the coordinator. A
@@ -47,6 +49,12 @@ final class ControlPath {
 
     /** The last assignment sent on the open stream. */
     @org.jspecify.annotations.Nullable Object lastAssignment;
+
+    /**
+     * The prefetches last sent on the admitted stream; null if this coordinator has sent none as
+     * leader.
+     */
+    @org.jspecify.annotations.Nullable List<HeldShard> lastPrefetches;
 
     private final class Direction {
         private final Deque<Runnable> queued = new ArrayDeque<>();

@@ -83,6 +83,9 @@ final class GapMonitor {
     private boolean isBeingClosed(String model) {
         for (VirtualWorker worker : world.workers()) {
             if (worker.isAvailableAndStaying()) {
+                if (worker.isPrefetching(model)) {
+                    return true;
+                }
                 for (VirtualShard shard : worker.shards()) {
                     if (shard.key.modelId().equals(model) && shard.isStarting()) {
                         return true;

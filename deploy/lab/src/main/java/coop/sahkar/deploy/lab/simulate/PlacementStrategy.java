@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.command.Command;
@@ -16,6 +17,9 @@ interface PlacementStrategy {
 
     /** The reason why each incomplete model cannot be placed, by model id. */
     SortedMap<String, String> shortfalls();
+
+    /** The shards to download ahead of a change, by worker id. */
+    SortedMap<String, List<HeldShard>> prefetches();
 
     /** The production planner. */
     static PlacementStrategy production() {
@@ -34,6 +38,11 @@ interface PlacementStrategy {
             @Override
             public SortedMap<String, String> shortfalls() {
                 return decision.shortfalls();
+            }
+
+            @Override
+            public SortedMap<String, List<HeldShard>> prefetches() {
+                return decision.prefetches();
             }
         };
     }

@@ -162,6 +162,7 @@ final class VirtualControl {
     private void report(ControlPath path, long stream) {
         if (path.stream == stream && path.welcomed) {
             reportNow(path);
+            worker.startPrefetch();
             worker.schedule(world.policy().reportIntervalMillis(), () -> report(path, stream));
         }
     }

@@ -194,7 +194,21 @@ final class VirtualCoordinator {
         } catch (LogUnavailableException e) {
             world.trace().log(id, "cannot commit its plan: " + e.getMessage());
         }
+        attached.values().forEach(this::sendPrefetches);
         world.scheduler().after(world.scenario().planIntervalMillis(), () -> tick(atBoot));
+    }
+
+    /** Only the leader's prefetches count. */
+    private void sendPrefetches(ControlPath path) {
+        List<HeldShard> shards =
+                log.isLeader()
+                        ? placement.prefetches().getOrDefault(path.worker.id, List.of())
+                        : null;
+        if (shards != null && !shards.equals(path.lastPrefetches)) {
+            long stream = path.admittedStream;
+            path.sendDown(() -> path.worker.prefetch(path, stream, shards));
+        }
+        path.lastPrefetches = shards;
     }
 
     private void propose(PlacementSnapshot snapshot, Command command) {
@@ -221,11 +235,14 @@ final class VirtualCoordinator {
         path.admittedAtMillis = world.nowMillis();
         path.admittedStream = stream;
         path.lastAssignment = null;
+        path.lastPrefetches = null;
         path.draining = false;
         WorkerTraits traits =
                 path.worker.isCurrentRelease
                         ? WorkerTraits.of(
-                                Capability.SEVERAL_STAGES, Capability.GROWING_RESERVATIONS)
+                                Capability.SEVERAL_STAGES,
+                                Capability.GROWING_RESERVATIONS,
+                                Capability.PREFETCH)
                         : WorkerTraits.NONE;
         path.lease = leases.attached(worker.id(), traits, world.nowMillis());
         attached.put(worker.id(), path);
@@ -338,7 +355,7 @@ final class VirtualCoordinator {
         return !placement.shortfalls().containsKey(modelId);
     }
 
-    private static DesiredShard desired(AssignedShard shard) {
+    static DesiredShard desired(AssignedShard shard) {
         return new DesiredShard(
                 new ShardKey(shard.modelId(), shard.span()), shard.kvCells(), List.of());
     }

@@ -11,6 +11,7 @@ import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Output;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
+import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.boundarylog.SimulatedDisk;
 import java.util.ArrayDeque;
@@ -24,6 +25,7 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A simulated worker: drives the production {@link ShardStateMachine} over a disk with simulated
@@ -42,7 +44,7 @@ final class VirtualWorker {
     final String id;
     final Hardware hardware;
 
-    /** Whether it can be several stages of one route, and grows its KV reservations. */
+    /** Whether it can be several stages of one route, grows its KV reservations, and prefetches. */
     final boolean isCurrentRelease;
 
     final VirtualUplink uplink = new VirtualUplink();
@@ -52,6 +54,11 @@ final class VirtualWorker {
     private final VirtualControl control;
     private final SortedMap<ShardKey, VirtualShard> shards = new TreeMap<>();
     private final SortedSet<ShardKey> onDisk = new TreeSet<>();
+
+    /** The shards to download without loading them. */
+    private List<ShardKey> prefetches = List.of();
+
+    private @Nullable ShardKey prefetching;
     private VirtualSessionDirectory directory;
     private ShardStateMachine machine;
     private long nextTickMillis = Long.MAX_VALUE;
@@ -236,6 +243,8 @@ final class VirtualWorker {
         boot++;
         postponed.clear();
         shards.clear();
+        prefetches = List.of();
+        prefetching = null;
         for (VirtualShard shard : lost) {
             if (wasAvailable && shard.isServing()) {
                 world.coverage().updateReplicaCount(shard.key, false);
@@ -335,6 +344,56 @@ final class VirtualWorker {
         }
     }
 
+    /** Handles the leader's list of shards to download ahead of a change. */
+    void prefetch(ControlPath path, long stream, List<HeldShard> wanted) {
+        if (up && path.stream == stream) {
+            prefetches =
+                    wanted.stream()
+                            .map(shard -> new ShardKey(shard.modelId(), shard.span()))
+                            .toList();
+            startPrefetch();
+        }
+    }
+
+    boolean isPrefetching(String modelId) {
+        return prefetching != null && prefetching.modelId().equals(modelId);
+    }
+
+    /**
+     * Downloads one prefetch at a time, once the assigned shards are on disk. Called with each
+     * periodic report.
+     */
+    void startPrefetch() {
+        if (prefetching != null
+                || prefetches.isEmpty()
+                || isLeaving()
+                || shards.values().stream().anyMatch(shard -> shard.phase == ShardPhase.FETCHING)) {
+            return;
+        }
+        for (ShardKey key : prefetches) {
+            if (!onDisk.contains(key)
+                    && world.publishers().isFetchable(key.modelId(), key.span())) {
+                prefetching = key;
+                long bytes = world.footprint(key.modelId()).weightBytes(key.span());
+                schedule(downloadMillis(bytes), () -> onPrefetched(key, bytes));
+                return;
+            }
+        }
+    }
+
+    private void onPrefetched(ShardKey key, long bytes) {
+        prefetching = null;
+        world.trace().log(id, "has prefetched " + key.description());
+        world.stats().recordFetch(bytes);
+        onDisk.add(key);
+        control.report();
+        startPrefetch();
+    }
+
+    private long downloadMillis(long bytes) {
+        return 100 + bytes * 1000 / (hardware.fetchBytesPerSecond() / (slowDisk ? 10 : 1));
+    }
+
     /** Reports a draining shard that has no sessions left. */
     void onShardDrained(VirtualShard shard) {
         handleAfter(1, new ShardStateMachine.Tick(List.of(shard.instance)));
@@ -431,8 +490,8 @@ final class VirtualWorker {
         VirtualShard shard = new VirtualShard(instance, memory, weight, 1 + (int) (seconds * 1e6));
         shards.put(key, shard);
         boolean cached = onDisk.contains(key);
-        long speed = hardware.fetchBytesPerSecond() / (slowDisk ? 10 : 1);
-        long millis = cached ? CACHED_FETCH_MILLIS : 100 + weight * 1000 / speed;
+
+        long millis = cached ? CACHED_FETCH_MILLIS : downloadMillis(weight);
         boolean fetchable = cached || world.publishers().isFetchable(key.modelId(), key.span());
         if (!fetchable || (!cached && random.happens(0.03))) {
             handleAfter(
