@@ -7,8 +7,11 @@ import coop.sahkar.deploy.lab.simulate.Scenario;
 import coop.sahkar.deploy.lab.simulate.Simulation;
 import coop.sahkar.deploy.lab.simulate.SimulationFailure;
 import coop.sahkar.deploy.lab.simulate.SimulationReport;
+import coop.sahkar.deploy.lab.simulate.WeekReport;
+import coop.sahkar.deploy.lab.simulate.WeekScenario;
 import coop.sahkar.deploy.lab.simulate.WeekSimulation;
 import coop.sahkar.model.capacity.PoolCapacity;
+import java.util.List;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -38,6 +41,7 @@ import picocli.CommandLine.Option;
             "  sahkar simulate --real-size --seeds 1..10",
             "  sahkar simulate --seeds 42 --trace",
             "  sahkar simulate --week --seeds 1",
+            "  sahkar simulate --week --real-size --seeds 1..8",
             "  sahkar simulate --workers 10000 --models 100 --hours 1"
         })
 final class SimulateCommand extends Subcommand {
@@ -97,7 +101,7 @@ final class SimulateCommand extends Subcommand {
     @Option(
             names = "--week",
             description =
-                    "Instead of faults, simulate a week of five donors on schedules and six models, of which two fit at once. Takes --hours.")
+                    "Instead of faults, simulate a week of five donors on schedules and six models, of which two fit at once. With --real-size: five homes with reboots, an agent, and models of 63 to 404 GB. Takes --hours.")
     private boolean week;
 
     @Option(names = "--trace", description = "Print the full event trace.")
@@ -126,12 +130,10 @@ final class SimulateCommand extends Subcommand {
     }
 
     private boolean run(long seed) {
-        if (week && !realSize) {
-            out().println(WeekSimulation.run(seed, simulatedHours(PoolCapacity.WEEK_HOURS)).text());
-            out().flush();
-            return true;
-        }
         Consumer<String> traceSink = trace ? line -> out().println(line) : _ -> {};
+        if (week) {
+            return runWeek(seed, traceSink);
+        }
         try {
             SimulationReport report =
                     Simulation.run(
@@ -146,10 +148,25 @@ final class SimulateCommand extends Subcommand {
         }
     }
 
+    private boolean runWeek(long seed, Consumer<String> traceSink) {
+        WeekReport report =
+                WeekSimulation.run(
+                        realSize ? WeekScenario.realSize(seed) : WeekScenario.small(seed),
+                        simulatedHours(PoolCapacity.WEEK_HOURS),
+                        traceSink);
+        out().println(report.text());
+        List<String> missed = realSize ? report.missedTargets() : List.of();
+        if (!missed.isEmpty()) {
+            out().println(String.join(" ", missed) + (trace ? "" : " Add --trace to see why."));
+        }
+        out().flush();
+        return missed.isEmpty();
+    }
+
     private Scenario scenario(long seed) {
         boolean sized = workers != null || models != null || hours != null;
         if (realSize) {
-            if (sized || sessions || kept || restricted || week) {
+            if (sized || sessions || kept || restricted) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "--real-size takes only --seeds and --trace: its sizes depend on the seed.");

@@ -228,7 +228,7 @@ final class MakeBeforeBreak {
                                 describe(next)));
     }
 
-    private static String describe(Placement placement) {
+    static String describe(Placement placement) {
         StringBuilder text = new StringBuilder();
         placement
                 .assignments()

@@ -54,7 +54,7 @@ final class VirtualShard {
         return new ShardStatus(
                 key.modelId(),
                 key.span(),
-                reportedPhase(),
+                reported(phase),
                 isStarting() ? 0 : weightBytes,
                 weightBytes,
                 failure,
@@ -71,7 +71,7 @@ final class VirtualShard {
                 ShardStatus.Projector.NONE);
     }
 
-    private ShardStatus.Phase reportedPhase() {
+    static ShardStatus.Phase reported(ShardPhase phase) {
         return switch (phase) {
             case FETCHING -> ShardStatus.Phase.FETCHING;
             case FETCHED, LOADING, LOADED -> ShardStatus.Phase.LOADING;

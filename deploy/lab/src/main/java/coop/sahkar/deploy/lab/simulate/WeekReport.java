@@ -1,34 +1,73 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.proto.ByteSizes;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.stream.Collectors;
 
 /**
- * The result of a {@link WeekSimulation}.
+ * The result of a {@link WeekSimulation}. {@link MemoryBound} decides what memory allows.
  *
- * @param failed the requests that failed although the online donors had the memory
- * @param lackedMemory the requests that failed while they had not
+ * @param modelBytes the size of all models
+ * @param lentBytes the memory of all donors
+ * @param failed the requests that failed although memory allowed them
+ * @param lackedMemory the requests that failed while it did not
  * @param interrupted the responses whose model was unloaded under them
  * @param moved the responses that outlasted the drain of a shard that was replaced, and got a new
  *     route
+ * @param shrunkContexts how often a listed context shrank although memory allowed the previous one
+ * @param shrunkContextsLackingMemory how often one shrank while it did not
+ * @param dailyBytes the downloads of each day; the first day's include the publications
  * @param waitSeconds how long each answered request waited for its route, in ascending order
  */
 public record WeekReport(
         long seed,
         double hours,
+        long modelBytes,
+        long lentBytes,
         int failed,
         int lackedMemory,
         int interrupted,
         int moved,
         int loads,
         int loadsWithDownload,
-        long downloadedBytes,
+        int shrunkContexts,
+        int shrunkContextsLackingMemory,
+        List<Long> dailyBytes,
         List<Long> waitSeconds) {
+    private static final double MIN_ANSWERED_SHARE = 0.999;
+    private static final double MAX_DAILY_DOWNLOAD_SHARE = 0.05;
 
     /** The share of requests that were answered, among those for which memory allowed it. */
     public double answeredShare() {
         return (double) waitSeconds.size() / Math.max(1, waitSeconds.size() + failed);
+    }
+
+    /** The mean downloads per day after the first, as a share of the models' size. */
+    public double dailyDownloadShare() {
+        long bytes = dailyBytes.stream().skip(1).mapToLong(day -> day).sum();
+        return bytes == 0 ? 0 : bytes / (hours / 24 - 1) / modelBytes;
+    }
+
+    /** Returns a sentence for each target of a real-size week that this one misses. */
+    public List<String> missedTargets() {
+        List<String> missed = new ArrayList<>();
+        if (answeredShare() < MIN_ANSWERED_SHARE) {
+            missed.add(
+                    String.format(
+                            Locale.ROOT,
+                            "Fewer than %.1f %% of the requests were answered.",
+                            100 * MIN_ANSWERED_SHARE));
+        }
+        if (dailyDownloadShare() >= MAX_DAILY_DOWNLOAD_SHARE) {
+            missed.add(
+                    String.format(
+                            Locale.ROOT,
+                            "At least %.0f %% of the models' bytes were downloaded per day.",
+                            100 * MAX_DAILY_DOWNLOAD_SHARE));
+        }
+        return missed;
     }
 
     public long waitSeconds(double quantile) {
@@ -41,24 +80,32 @@ public record WeekReport(
         return String.format(
                 Locale.ROOT,
                 """
-                seed %d, %.0f hours
+                seed %d, %.0f hours, %s of models, %s of lent memory
                 answered: %d of %d requests for which memory allowed it (%.2f %%); %d more lacked memory
+                downloaded after the first day: %.1f %% of the models' bytes per day; by day: %s
+                contexts that shrank although memory allowed them: %d; %d more lacked memory
                 responses interrupted by a swap: %d; rerouted after their layers moved: %d
                 loads: %.1f per hour; %d of %d needed a download; %s downloaded in all
                 wait: median %d s, 99th percentile %d s, longest %d s\
                 """,
                 seed,
                 hours,
+                ByteSizes.format(modelBytes),
+                ByteSizes.format(lentBytes),
                 waitSeconds.size(),
                 waitSeconds.size() + failed,
                 100 * answeredShare(),
                 lackedMemory,
+                100 * dailyDownloadShare(),
+                dailyBytes.stream().map(ByteSizes::format).collect(Collectors.joining(", ")),
+                shrunkContexts,
+                shrunkContextsLackingMemory,
                 interrupted,
                 moved,
                 loads / hours,
                 loadsWithDownload,
                 loads,
-                ByteSizes.format(downloadedBytes),
+                ByteSizes.format(dailyBytes.stream().mapToLong(day -> day).sum()),
                 waitSeconds(0.5),
                 waitSeconds(0.99),
                 waitSeconds(1));

@@ -1,12 +1,10 @@
 package coop.sahkar.deploy.lab.simulate;
 
-import coop.sahkar.coordinator.control.ModelFacts;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
-import coop.sahkar.coordinator.liveness.WorkerTraits;
-import coop.sahkar.coordinator.placement.Distances;
+import coop.sahkar.coordinator.placement.ContextLimits;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.routing.ModelDemand;
@@ -15,11 +13,10 @@ import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
 import coop.sahkar.coordinator.routing.RouteOutlook;
-import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
-import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.PoolState;
@@ -30,67 +27,73 @@ import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
+import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Transition;
+import coop.sahkar.deploy.lab.simulate.ScheduledDonor.Shard;
 import coop.sahkar.governance.Policy;
-import coop.sahkar.proto.Capability;
+import coop.sahkar.model.store.piece.ShardKey;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Ticket;
 import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.SplittableRandom;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.random.RandomGenerator;
-import java.util.stream.IntStream;
+import java.util.function.Consumer;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
 
 /**
- * Five donors on schedules, and six models of which two fit at once, in steps of one second. It
- * runs the production code for the replicated state, placement, routing and demand. Workers,
- * responses and the gateway's queue are models; a coordinator's copy is always a source.
+ * Simulates days of a {@link WeekScenario}, in steps of one second around each event and longer
+ * ones between events. It runs the production code for the replicated state, placement, routing,
+ * demand and the workers' shard lifecycle. Disks, responses and the gateway's queue are models; a
+ * hub always has the weights.
  */
 public final class WeekSimulation implements PlanOutcome {
-    private static final long GB = 1_000_000_000;
     private static final long SECOND = 1_000;
     private static final long HOUR = 3_600 * SECOND;
+    private static final long DAY = 24 * HOUR;
     private static final long START_MILLIS = Instant.parse("2030-01-07T12:00:00Z").toEpochMilli();
-    private static final int MODELS = 6;
-    private static final double CHATS_PER_HOUR = 5;
-    private static final double CLOSED_LIDS_PER_HOUR = 1 / 12.0;
+    private static final long MAX_PUBLICATION_MILLIS = DAY;
+    private static final int MAX_STEP_SECONDS = 30;
 
-    /** While nothing is under way, this many seconds pass at once. Less than a lease. */
-    private static final int IDLE_STEP_SECONDS = 5;
+    /** While a request waits; less than {@link ModelUsage#WAIT_LEASE_MILLIS}. */
+    private static final int WAITING_STEP_SECONDS = 3;
 
-    private final List<ScheduledDonor> donors =
-            List.of(
-                    new ScheduledDonor("server", 5 * GB, "always"),
-                    new ScheduledDonor("desktop", 6 * GB, "Mon-Fri 18-9; Sat, Sun"),
-                    new ScheduledDonor("office", 4 * GB, "Mon-Fri 8-20"),
-                    new ScheduledDonor("laptop", 4 * GB, "7-23"),
-                    new ScheduledDonor("gaming", 5 * GB, "5-21"));
+    /** The time after an event in which the coordinator plans, and the workers follow. */
+    private static final long REACTION_MILLIS = 3 * SECOND;
 
-    private final RandomGenerator random;
+    /** The share of chats that start between 1 and 6 at night, relative to the day. */
+    private static final double NIGHT_SHARE = 0.1;
+
+    private final WeekScenario scenario;
+    private final Consumer<String> trace;
+    private final SortedMap<String, ScheduledDonor> donors = new TreeMap<>();
     private final LeaseTable leases = new LeaseTable(START_MILLIS);
     private final PlacementController controller = new PlacementController();
-    private final List<Chat> chats = new ArrayList<>();
+    private final ContextLimits contextLimits = new ContextLimits();
+    private final List<Arrivals> arrivals = new ArrayList<>();
+    private final List<WeekChat> chats = new ArrayList<>();
     private final List<Long> waitSeconds = new ArrayList<>();
-    private final List<String> modelIds = new ArrayList<>();
     private final Map<String, Long> loadingSinceBytes = new TreeMap<>();
+    private final Map<String, Integer> listedContexts = new TreeMap<>();
     private PoolState state = PoolState.EMPTY;
     private long now = START_MILLIS;
     private final Liveness liveness = new Liveness(() -> state, leases, () -> now);
     private final ModelDemand demand = new ModelDemand(() -> now);
     private final OnDemandRoutes routes;
+    private long lastEventMillis = START_MILLIS;
     private long commands;
     private int failed;
     private int lackedMemory;
@@ -98,21 +101,24 @@ public final class WeekSimulation implements PlanOutcome {
     private int moved;
     private int loads;
     private int loadsWithDownload;
+    private int shrunkContexts;
+    private int shrunkContextsLackingMemory;
 
-    /** One conversation, with at most one request at a time. */
-    private static final class Chat {
-        String modelId = "";
-        int turnsLeft;
-        long askedAtMillis;
-        boolean asking;
-        long secondsLeft;
-        long waitedSeconds;
+    /** The Poisson process that starts one kind of chats. */
+    private static final class Arrivals {
+        final WeekScenario.Clients clients;
+        final SeededRandom random;
+        long dueMillis;
 
-        List<RouteStage> route = List.of();
+        Arrivals(WeekScenario.Clients clients, SeededRandom random) {
+            this.clients = clients;
+            this.random = random;
+        }
     }
 
-    private WeekSimulation(long seed) {
-        random = new SplittableRandom(seed);
+    private WeekSimulation(WeekScenario scenario, Consumer<String> trace) {
+        this.scenario = scenario;
+        this.trace = trace;
         RouteSelector selector =
                 new PoolRouteSelector(
                         () -> state,
@@ -121,7 +127,7 @@ public final class WeekSimulation implements PlanOutcome {
                         new RecentLosses(),
                         this::reason,
                         ticket -> new SealedTicket(ticket, new byte[0], new byte[0], ""),
-                        () -> new SessionId(seed, ++commands),
+                        () -> new SessionId(scenario.seed(), ++commands),
                         PoolClock.of(() -> now));
         routes =
                 new OnDemandRoutes(
@@ -135,64 +141,138 @@ public final class WeekSimulation implements PlanOutcome {
                         },
                         () -> now);
         apply(new SetPolicy(Policy.DEFAULT));
-        donors.forEach(donor ->
-                apply(
-                        new RegisterWorker(
-                                new WorkerRecord(
-                                        donor.id,
-                                        donor.id + ":1",
-                                        "",
-                                        "llama.cpp v0.9",
-                                        donor.memoryBytes,
-                                        20 * GB,
-                                        4,
-                                        now,
-                                        "",
-                                        ""))));
+        SeededRandom random = new SeededRandom(scenario.seed()).split();
+        scenario.clients().forEach(clients -> arrivals.add(new Arrivals(clients, random.split())));
+        for (WeekScenario.Donor machine : scenario.donors()) {
+            String id = machine.id();
+            donors.put(id, new ScheduledDonor(machine, this, random.split()));
+            onEvent(
+                    "%s lends %s of RAM and %s of GPU memory"
+                            .formatted(
+                                    id,
+                                    ByteSizes.format(machine.hostBytes()),
+                                    ByteSizes.format(machine.gpu().bytes())));
+            apply(
+                    new RegisterWorker(
+                            new WorkerRecord(
+                                    id,
+                                    id + ":1",
+                                    "",
+                                    "llama.cpp v0.9",
+                                    machine.hostBytes(),
+                                    machine.hostBytesPerSecond(),
+                                    4,
+                                    now,
+                                    "",
+                                    "")));
+        }
     }
 
-    /** Publishes the models one after another, and then simulates this many hours of use. */
-    public static WeekReport run(long seed, double hours) {
-        WeekSimulation week = new WeekSimulation(seed);
-        IntStream.range(0, MODELS).forEach(week::publish);
-        week.loads = 0;
-        week.loadsWithDownload = 0;
-        for (long end = week.now + (long) (hours * HOUR); week.now < end; ) {
-            week.startChats(week.step());
+    /**
+     * Publishes the models one after another, and then simulates this many hours of use.
+     *
+     * @param trace receives a line for each event
+     */
+    public static WeekReport run(WeekScenario scenario, double hours, Consumer<String> trace) {
+        return new WeekSimulation(scenario, trace).run(hours);
+    }
+
+    private WeekReport run(double hours) {
+        scenario.models().forEach(model -> publish(model.manifest()));
+        loads = 0;
+        loadsWithDownload = 0;
+        arrivals.forEach(next -> next.dueMillis = now);
+        List<Long> dailyBytes = new ArrayList<>();
+        long countedBytes = 0;
+        for (long end = now + (long) (hours * HOUR); now < end; ) {
+            for (long endOfDay = Math.min(end, now + DAY); now < endOfDay; ) {
+                step(
+                        arrivals.stream()
+                                .mapToLong(next -> next.dueMillis)
+                                .reduce(endOfDay, Math::min));
+                arrivals.forEach(this::startChat);
+            }
+            dailyBytes.add(downloadedBytes() - countedBytes);
+            countedBytes = downloadedBytes();
         }
         return new WeekReport(
-                seed,
+                scenario.seed(),
                 hours,
-                week.failed,
-                week.lackedMemory,
-                week.interrupted,
-                week.moved,
-                week.loads,
-                week.loadsWithDownload,
-                week.downloadedBytes(),
-                week.waitSeconds.stream().sorted().toList());
+                scenario.models().stream().mapToLong(model -> model.manifest().fileBytes()).sum(),
+                scenario.donors().stream().mapToLong(WeekScenario.Donor::lentBytes).sum(),
+                failed,
+                lackedMemory,
+                interrupted,
+                moved,
+                loads,
+                loadsWithDownload,
+                shrunkContexts,
+                shrunkContextsLackingMemory,
+                dailyBytes,
+                waitSeconds.stream().sorted().toList());
     }
 
-    /** Each model has about 6.5 GB of weights. */
-    private void publish(int number) {
-        var manifest =
-                SimulatedModels.of(
-                        number, 32, 180_000_000 + number * 4_000_000L, 300_000_000, 1, 4097);
-        modelIds.add(manifest.id());
-        apply(new PublishModel(manifest, List.of("sahkar://coordinator:1"), 0, now, Naming.UNIQUE));
-        for (long end = now + HOUR;
-                now < end && !routes.availability(model(manifest.id())).readiness().ready(); ) {
-            int _ = step();
+    private void publish(ModelManifest manifest) {
+        String id = manifest.id();
+        apply(
+                new PublishModel(
+                        manifest,
+                        List.of("https://hub.example/" + manifest.name()),
+                        0,
+                        now,
+                        Naming.UNIQUE));
+        if (scenario.contextTokens() > 0) {
+            apply(new SetContextLength(id, scenario.contextTokens()));
         }
-        apply(new CompletePublication(manifest.id(), now));
+        onEvent(manifest.name() + " is published");
+        for (long end = now + MAX_PUBLICATION_MILLIS;
+                now < end && !routes.availability(model(id)).readiness().ready(); ) {
+            step(end);
+        }
+        apply(new CompletePublication(id, now));
     }
 
-    private ModelRecord model(String id) {
+    long nowMillis() {
+        return now;
+    }
+
+    PoolState state() {
+        return state;
+    }
+
+    LeaseTable leases() {
+        return leases;
+    }
+
+    ModelRecord model(String id) {
         return Objects.requireNonNull(state.models().get(id));
     }
 
+    boolean isPlaceable(String modelId) {
+        return !controller.shortfalls().containsKey(modelId);
+    }
+
+    /** Returns the chats that a shard runs or caches. */
+    Stream<WeekChat> chatsOn(Shard shard) {
+        return chats.stream().filter(chat -> chat.route().contains(shard));
+    }
+
+    /** Traces an event, and keeps the steps short while the pool reacts to it. */
+    void onEvent(String text) {
+        lastEventMillis = now;
+        long seconds = (now - START_MILLIS) / SECOND;
+        trace.accept(
+                String.format(
+                        Locale.ROOT,
+                        "%3d:%02d:%02d %s",
+                        seconds / 3_600,
+                        seconds / 60 % 60,
+                        seconds % 60,
+                        text));
+    }
+
     private long downloadedBytes() {
-        return donors.stream().mapToLong(donor -> donor.downloadedBytes).sum();
+        return donors.values().stream().mapToLong(donor -> donor.disk.downloadedBytes()).sum();
     }
 
     private void apply(Command command) {
@@ -201,170 +281,218 @@ public final class WeekSimulation implements PlanOutcome {
                         .state();
     }
 
-    /** Returns the seconds that have passed. */
-    private int step() {
-        boolean idle = chats.isEmpty() && donors.stream().noneMatch(ScheduledDonor::isWorking);
-        int seconds = idle ? IDLE_STEP_SECONDS : 1;
+    private void step(long latestMillis) {
+        int seconds = stepSeconds(latestMillis);
         now += seconds * SECOND;
-        donors.forEach(donor -> advance(donor, seconds));
-        chats.removeIf(chat -> !advance(chat));
+        donors.forEach((id, donor) ->
+                donor.advance(seconds, controller.prefetches().getOrDefault(id, List.of())));
+        for (WeekChat chat : List.copyOf(chats)) {
+            advance(chat, seconds);
+        }
         demand.due(state).forEach(this::apply);
-        controller
-                .decide(
-                        new PlacementSnapshot(
-                                state,
-                                liveness.snapshot(),
-                                new TreeSet<>(),
-                                true,
-                                now,
-                                Distances.NONE,
-                                now,
-                                new TreeSet<>()))
-                .stream()
-                .filter(command -> command instanceof AdoptPlacement)
-                .forEach(this::apply);
+        PlacementSnapshot snapshot =
+                new PlacementSnapshot(
+                        state,
+                        liveness.snapshot(),
+                        new TreeSet<>(),
+                        true,
+                        now,
+                        (_, _) -> RealSize.ONE_WAY_MILLIS * 1_000L,
+                        now,
+                        liveness.modelsInOutage(Liveness.MAX_OUTAGE_MILLIS / 2));
+        for (Command command : controller.decide(snapshot)) {
+            if (command instanceof AdoptPlacement) {
+                apply(command);
+                onEvent("placement " + MakeBeforeBreak.describe(state.placement()));
+                countShrunkContexts();
+            }
+        }
         countLoads();
-        return seconds;
     }
 
-    private void advance(ScheduledDonor donor, int seconds) {
-        ZonedDateTime time = Instant.ofEpochMilli(now).atZone(ZoneOffset.UTC);
-        boolean closesLid =
-                donor.id.equals("laptop")
-                        && random.nextDouble() < CLOSED_LIDS_PER_HOUR * seconds / 3_600;
-        donor.asleepUntilMillis = closesLid ? now + random.nextLong(HOUR) : donor.asleepUntilMillis;
-        if (!donor.hours.isOpen(time) || now < donor.asleepUntilMillis) {
-            if (donor.stream != 0 && !closesLid) {
-                leases.onLeaving(donor.id, donor.stream);
-            }
-            leases.onStreamClosed(donor.id, donor.stream, now);
-            donor.stop();
+    /**
+     * Stops a second before the next event, so that the coordinator sees the state that it ends.
+     */
+    private int stepSeconds(long latestMillis) {
+        if (now - lastEventMillis < REACTION_MILLIS) {
+            return 1;
+        }
+        long nextMillis =
+                LongStream.concat(
+                                donors.values().stream().mapToLong(ScheduledDonor::nextEventMillis),
+                                chats.stream().mapToLong(WeekChat::dueMillis))
+                        .reduce(latestMillis, Math::min);
+        boolean waiting = chats.stream().anyMatch(WeekChat::isWaiting);
+        return Math.clamp(
+                (nextMillis - now) / SECOND - 1,
+                1,
+                waiting ? WAITING_STEP_SECONDS : MAX_STEP_SECONDS);
+    }
+
+    private void startChat(Arrivals next) {
+        if (now < next.dueMillis) {
             return;
         }
-        donor.stream = donor.stream == 0 ? leases.attached(donor.id, now) : donor.stream;
-        boolean stopsSoon = !donor.hours.isOpen(time.plusSeconds(WorkerTraits.NOTICE_SECONDS));
-        WorkerTraits traits = WorkerTraits.of(Capability.values()).withSchedule(stopsSoon, 0);
-        leases.setTraits(donor.id, donor.stream, traits);
-        donor.advance(state, shard -> sessions(donor, shard));
-        report(donor);
-    }
-
-    private void report(ScheduledDonor donor) {
-        donor.report(leases, state.placement().generation(), shard -> sessions(donor, shard), now);
-    }
-
-    private int sessions(ScheduledDonor donor, AssignedShard shard) {
-        return (int)
-                chats.stream()
-                        .filter(chat -> chat.modelId.equals(shard.modelId()))
-                        .flatMap(chat -> chat.route.stream())
-                        .filter(stage ->
-                                stage.workerId().equals(donor.id)
-                                        && stage.span().equals(shard.span()))
-                        .count();
-    }
-
-    /** Popular models are asked for more often, and people sleep from 1 to 6. */
-    private void startChats(int seconds) {
+        next.dueMillis += next.random.millisUntilNext(next.clients.chatsPerHour() / 3_600);
+        SeededRandom random = next.random.split();
         long hour = now / HOUR % 24;
-        if (random.nextDouble()
-                < (hour >= 1 && hour < 6 ? 0.1 : 1) * CHATS_PER_HOUR * seconds / 3_600) {
-            Chat chat = new Chat();
-            chat.modelId = modelIds.get((int) Math.pow(MODELS + 1, random.nextDouble()) - 1);
-            chat.turnsLeft = random.nextInt(1, 9);
-            chat.askedAtMillis = now;
-            chats.add(chat);
+        long open = chats.stream().filter(chat -> chat.clients.equals(next.clients)).count();
+        if (random.happens(hour >= 1 && hour < 6 ? NIGHT_SHARE : 1)
+                && open < next.clients.maxChats()) {
+            chats.add(new WeekChat(next.clients, random, now));
         }
     }
 
-    /** Lets one second pass; returns false once the chat is over. */
-    private boolean advance(Chat chat) {
-        if (!chat.asking && now >= chat.askedAtMillis) {
-            chat.asking = true;
-            chat.secondsLeft = random.nextLong(5, random.nextInt(20) == 0 ? 300 : 45);
-            chat.waitedSeconds = 0;
-            demand.onStart(chat.modelId, ModelUsage.NO_KEEP_ALIVE);
+    private void advance(WeekChat chat, int seconds) {
+        if (chat.isIdle() && now >= chat.dueMillis()) {
+            onEvent(
+                    "request of %d tokens for %s"
+                            .formatted(chat.tokens(), chat.model.manifest().name()));
+            chat.ask(now);
+            demand.onStart(chat.modelId(), ModelUsage.NO_KEEP_ALIVE);
         }
-        if (!chat.asking) {
-            return true;
+        if (chat.isRunning()) {
+            chat.compute(seconds);
+            checkRoute(chat);
         }
-        checkRoute(chat);
-        if (chat.route.isEmpty() && !awaitRoute(chat)) {
-            demand.onEnd(chat.modelId);
-            long lent =
-                    donors.stream()
-                            .filter(donor -> donor.stream != 0)
-                            .mapToLong(donor -> donor.memoryBytes)
-                            .sum();
-            boolean fits = lent >= ModelFacts.sizeOf(model(chat.modelId)).neededBytes();
-            failed += fits ? 1 : 0;
-            lackedMemory += fits ? 0 : 1;
-            return false;
-        }
-        if (chat.route.isEmpty() || --chat.secondsLeft > 0) {
-            return true;
-        }
-        demand.onEnd(chat.modelId);
-        waitSeconds.add(chat.waitedSeconds);
-        chat.route = List.of();
-        chat.asking = false;
-        chat.askedAtMillis = now + random.nextLong(5, 90) * SECOND;
-        return --chat.turnsLeft > 0;
-    }
-
-    private void checkRoute(Chat chat) {
-        for (RouteStage stage : chat.route) {
-            ScheduledDonor donor =
-                    donors.stream()
-                            .filter(one -> one.id.equals(stage.workerId()))
-                            .findFirst()
-                            .orElseThrow();
-            if (!donor.holds(chat.modelId, stage.span())) {
-                boolean placed =
-                        state.placement().assignments().values().stream()
-                                .flatMap(List::stream)
-                                .anyMatch(shard -> shard.modelId().equals(chat.modelId));
-                interrupted += donor.stream != 0 && !placed ? 1 : 0;
-                moved += donor.stream != 0 && placed ? 1 : 0;
-                chat.route = List.of();
-                return;
+        if (chat.isWaiting()) {
+            selectRoute(chat);
+        } else if (chat.isRunning() && now >= chat.dueMillis()) {
+            onEvent(
+                    "response of %d tokens from %s"
+                            .formatted(chat.tokens(), chat.model.manifest().name()));
+            demand.onEnd(chat.modelId());
+            waitSeconds.add(chat.waitedSeconds());
+            if (!chat.finish(now)) {
+                chats.remove(chat);
             }
         }
     }
 
-    /** Returns false if the gateway would give up. */
-    private boolean awaitRoute(Chat chat) {
-        return switch (routes.select(RouteQuery.newSession(chat.modelId, 1_000))) {
+    private void checkRoute(WeekChat chat) {
+        List<Shard> lost = chat.route().stream().filter(shard -> !shard.isLoaded()).toList();
+        if (lost.isEmpty()) {
+            return;
+        }
+        if (lost.stream().allMatch(shard -> shard.donor.isLending())) {
+            boolean placed = placedModels().contains(chat.modelId());
+            onEvent("a running response is " + (placed ? "rerouted" : "interrupted"));
+            interrupted += placed ? 0 : 1;
+            moved += placed ? 1 : 0;
+        }
+        chat.awaitRoute(now);
+    }
+
+    private void selectRoute(WeekChat chat) {
+        switch (routes.select(chat.query())) {
             case RouteResult.Found(var found) -> {
-                chat.route = found.ticket().ticket().stages();
-                routes.release(found.ticket().ticket());
-                // The gateway counts a session from its route on, and not from the next report.
-                donors.stream().filter(donor -> donor.stream != 0).forEach(this::report);
-                yield true;
+                Ticket ticket = found.ticket().ticket();
+                routes.release(ticket);
+                List<Shard> stages =
+                        ticket.stages().stream()
+                                .map(stage ->
+                                        Objects.requireNonNull(donors.get(stage.workerId()))
+                                                .shard(new ShardKey(chat.modelId(), stage.span())))
+                                .filter(shard -> shard != null && shard.isLoaded())
+                                .toList();
+                // A silent worker is in routes until its lease expires; the gateway retries that
+                // long.
+                if (stages.size() == ticket.stages().size()) {
+                    chat.run(ticket, stages, model(chat.modelId()).footprint(), now);
+                    // The gateway counts a session from its route on, and not from the next report.
+                    donors.values().forEach(ScheduledDonor::report);
+                }
             }
             case RouteResult.NoRoute(var problem, var outlook) -> {
-                boolean loading = outlook == RouteOutlook.LOADING;
-                if (loading) {
-                    demand.onWaiting(chat.modelId);
+                long limitMillis =
+                        problem.kind() == Problem.Kind.OVERLOADED
+                                ? state.policy().maxWaitMillis()
+                                : 0;
+                if (outlook == RouteOutlook.LOADING) {
+                    demand.onWaiting(chat.modelId());
+                    limitMillis = GatewayLimits.MAX_LOAD_WAIT_MILLIS;
                 }
-                long limit =
-                        loading
-                                ? GatewayLimits.MAX_LOAD_WAIT_MILLIS
-                                : problem.kind() == Problem.Kind.OVERLOADED
-                                        ? state.policy().maxWaitMillis()
-                                        : 0;
-                yield ++chat.waitedSeconds * SECOND <= limit;
+                if (now - chat.stateSinceMillis() >= limitMillis) {
+                    fail(chat, problem);
+                }
             }
-        };
+        }
     }
 
-    /** A load lasts from a model's first shard in the placement until it is served. */
-    private void countLoads() {
+    /**
+     * Only the responses that were already running when the request came can excuse its failure.
+     */
+    private void fail(WeekChat chat, Problem problem) {
+        demand.onEnd(chat.modelId());
+        chats.remove(chat);
+        SortedMap<String, Integer> positions = new TreeMap<>(Map.of(chat.modelId(), chat.tokens()));
+        chats.stream()
+                .filter(other ->
+                        other.isRunning() && other.stateSinceMillis() <= chat.askedAtMillis())
+                .forEach(other -> positions.merge(other.modelId(), other.tokens(), Integer::sum));
+        boolean allowed = memoryAllows(positions);
+        failed += allowed ? 1 : 0;
+        lackedMemory += allowed ? 0 : 1;
+        onEvent(
+                "request of %d tokens fails after %d s, %s: %s"
+                        .formatted(
+                                chat.tokens(),
+                                (now - chat.askedAtMillis()) / SECOND,
+                                allowed ? "although memory allows it" : "for lack of memory",
+                                problem.message()));
+    }
+
+    /** True if the donors that are lending could hold these KV positions, by model id. */
+    private boolean memoryAllows(Map<String, Integer> positions) {
+        List<MemoryBound.Need> needs = new ArrayList<>();
+        positions.forEach((id, count) ->
+                needs.add(
+                        new MemoryBound.Need(
+                                model(id).footprint(),
+                                model(id).manifest().preferredCuts(state.cluster().level()),
+                                count)));
+        return MemoryBound.fits(
+                needs,
+                donors.values().stream()
+                        .filter(ScheduledDonor::isLending)
+                        .map(donor -> donor.machine.lentBytes())
+                        .toList());
+    }
+
+    private void countShrunkContexts() {
+        for (ModelRecord model : state.models().values()) {
+            int tokens = contextLimits.maxTokens(state, model);
+            Integer previous = listedContexts.put(model.id(), tokens);
+            int before = previous == null ? state.contextLength(model) : previous;
+            if (tokens < before) {
+                boolean allowed = memoryAllows(Map.of(model.id(), before));
+                shrunkContexts += allowed ? 1 : 0;
+                shrunkContextsLackingMemory += allowed ? 0 : 1;
+                onEvent(
+                        "context of %s shrinks from %d to %d, %s"
+                                .formatted(
+                                        model.manifest().name(),
+                                        before,
+                                        tokens,
+                                        allowed
+                                                ? "although memory allows it"
+                                                : "for lack of memory"));
+            }
+        }
+    }
+
+    private Set<String> placedModels() {
         Set<String> placed = new TreeSet<>();
         state.placement()
                 .assignments()
                 .values()
                 .forEach(shards -> shards.forEach(shard -> placed.add(shard.modelId())));
+        return placed;
+    }
+
+    /** A load lasts from a model's first shard in the placement until it is served. */
+    private void countLoads() {
+        Set<String> placed = placedModels();
         loadingSinceBytes.keySet().retainAll(placed);
         for (String id : placed) {
             long since = loadingSinceBytes.computeIfAbsent(id, _ -> downloadedBytes());
