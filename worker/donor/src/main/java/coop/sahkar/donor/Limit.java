@@ -18,7 +18,7 @@ public enum Limit {
     GPU("GPU layers", "auto", "off"),
     GPU_CARDS("GPU cards", "all", "RTX 3060, Vulkan1"),
     THREADS("Threads", "one per core", "4"),
-    DISK("Disk space for layers", "46.6 GiB", "100 GB"),
+    DISK("Disk space for layers", "twice the lent memory, at least 46.6 GiB", "100 GB"),
     LOG_DISK("Disk space for hidden states", "8.0 GiB", "500 MB"),
     CACHE_DISK("Disk space for cached chats", "16.0 GiB", "5 GB"),
     UPLOAD("Upload rate", "no limit", "10 Mbit/s"),

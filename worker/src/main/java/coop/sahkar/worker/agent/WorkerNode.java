@@ -229,6 +229,7 @@ public final class WorkerNode implements AutoCloseable {
         this.localAddress = localAddress(port);
         this.gpus = new GpuAllocator(library, options, listener);
         this.gpuBytesPerSecond = gpus.isUsable() ? measureGpuSpeed(library) : 0;
+        store.setMaxBytes(options.diskLimitBytes(gpus.lentBytes(), store.availableBytes()));
         this.self = self(workerId, port, library);
         HostOptions hostOptions = hostOptions(library);
         this.links = newControlLinks(library, random);
@@ -334,7 +335,7 @@ public final class WorkerNode implements AutoCloseable {
                                 self,
                                 self.memoryBytes() + gpus.lentBytes(),
                                 store.usedBytes(),
-                                options.diskBytes(),
+                                store.maxBytes(),
                                 ring.directory().sessionCount(),
                                 ring.counters(),
                                 cache.stats(),

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param port the listen port; 0 picks a free one
  * @param advertisedHost the host that other workers connect to
  * @param memoryBytes the memory lent for weights, KV cache and buffers
- * @param diskBytes the disk space lent
+ * @param diskBytes the disk space lent; {@link #DEFAULT_DISK} lets it follow the lent memory
  * @param logDiskBytes disk space for the hidden states of running sessions; 0 keeps them in memory
  * @param cacheDiskBytes disk space for cached chats, if the pool allows it; 0 for none
  * @param vramBytes the most GPU memory to use
@@ -68,7 +68,15 @@ public record WorkerOptions(
         String owner,
         @Nullable JoinToken joinToken) {
     private static final String LOOPBACK = "127.0.0.1";
-    private static final long DEFAULT_DISK_BYTES = 50_000_000_000L;
+
+    /** The value of {@code diskBytes} if the donor has set no limit. */
+    public static final long DEFAULT_DISK = Long.MAX_VALUE;
+
+    private static final long MIN_DEFAULT_DISK_BYTES = 50_000_000_000L;
+
+    /** The free space that a default above the minimum leaves to the donor, logs and caches. */
+    private static final long DISK_RESERVE_BYTES = 30_000_000_000L;
+
     private static final long DEFAULT_LOG_DISK_BYTES = 8L << 30;
     private static final long DEFAULT_CACHE_DISK_BYTES = 16L << 30;
     private static final int MAX_PORT = 65_535;
@@ -104,6 +112,20 @@ public record WorkerOptions(
         return new Builder(data, coordinators, machine);
     }
 
+    /**
+     * Returns the disk limit for shards. The default holds the loaded shards and their successors.
+     *
+     * @param gpuBytes the GPU memory that is lent in addition to {@link #memoryBytes}
+     * @param availableBytes the free disk space, plus what the shards already take
+     */
+    public long diskLimitBytes(long gpuBytes, long availableBytes) {
+        if (diskBytes != DEFAULT_DISK) {
+            return diskBytes;
+        }
+        long wanted = Math.min(2 * (memoryBytes + gpuBytes), availableBytes - DISK_RESERVE_BYTES);
+        return Math.max(MIN_DEFAULT_DISK_BYTES, wanted);
+    }
+
     /** Overrides individual defaults. */
     public static final class Builder {
         private final Path data;
@@ -113,7 +135,7 @@ public record WorkerOptions(
         private int port;
         private String advertisedHost = LOOPBACK;
         private long memoryBytes;
-        private long diskBytes = DEFAULT_DISK_BYTES;
+        private long diskBytes = DEFAULT_DISK;
         private long logDiskBytes = DEFAULT_LOG_DISK_BYTES;
         private long cacheDiskBytes = DEFAULT_CACHE_DISK_BYTES;
         private long vramBytes = Long.MAX_VALUE;

@@ -64,7 +64,9 @@ final class LimitOptions {
             names = "--disk",
             paramLabel = "SIZE",
             converter = Disk.class,
-            description = {"Disk space to lend for downloaded layers. Default: 46.6 GiB."})
+            description = {
+                "Disk space to lend for downloaded layers. Default: twice the lent RAM and GPU memory if the disk has room, at least 46.6 GiB."
+            })
     private @Nullable String disk;
 
     @Option(

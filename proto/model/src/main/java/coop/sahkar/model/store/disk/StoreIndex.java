@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * I/O. Thread-safe.
  */
 final class StoreIndex {
-    private final long maxBytes;
+    private long maxBytes;
     private final Map<StoredKey, Entry> entries = new TreeMap<>();
     private long useCounter;
     private Set<StoredKey> lastCopies = Set.of();
@@ -82,8 +82,12 @@ final class StoreIndex {
         this.maxBytes = maxBytes;
     }
 
-    long maxBytes() {
+    synchronized long maxBytes() {
         return maxBytes;
+    }
+
+    synchronized void setMaxBytes(long bytes) {
+        maxBytes = bytes;
     }
 
     synchronized long usedBytes() {

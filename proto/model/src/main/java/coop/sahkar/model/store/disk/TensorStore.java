@@ -89,13 +89,27 @@ public final class TensorStore implements TensorCatalog {
         return index.usedBytes();
     }
 
+    /** Returns the size of all files plus the free disk space. */
+    public long availableBytes() {
+        return index.usedBytes() + usableSpace(directory);
+    }
+
+    public long maxBytes() {
+        return index.maxBytes();
+    }
+
+    /** Changes the disk space limit for later downloads. */
+    public void setMaxBytes(long bytes) {
+        index.setMaxBytes(bytes);
+    }
+
     /**
      * Returns the total size that the store could reach, given its limit and the free disk space.
      * Rounded down so that unrelated disk writes do not keep changing the planner's input. At least
      * 1, because 0 means unknown.
      */
     public long capacityBytes() {
-        long capacity = Math.min(index.maxBytes(), index.usedBytes() + usableSpace(directory));
+        long capacity = Math.min(index.maxBytes(), availableBytes());
         return Math.max(1, capacity & -(Long.highestOneBit(capacity) >> CAPACITY_PRECISION_BITS));
     }
 
