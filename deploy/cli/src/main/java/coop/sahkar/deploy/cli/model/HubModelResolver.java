@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
@@ -71,6 +72,7 @@ public final class HubModelResolver {
 
     private static String publish(ModelOrigin origin, PoolOptions pool, Consumer<String> note)
             throws InterruptedException {
+        origin.keepLongScanUnder(XdgFolders.data(System.getenv()));
         Transport transport = pool.publisherTransport();
         List<String> coordinators =
                 pool.addresses().stream().map(CoordinatorAddress::toString).toList();

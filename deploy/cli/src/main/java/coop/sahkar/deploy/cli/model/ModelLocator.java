@@ -284,7 +284,7 @@ public final class ModelLocator {
     }
 
     private static String describe(GgufModel model) {
-        return "Architecture %s. The model is streamed through this machine once to compute its digests; nothing is stored."
+        return "Architecture %s. The model is streamed through this machine once to compute its digests; the weights are not stored."
                 .formatted(architecture(model));
     }
 

@@ -62,6 +62,7 @@ import picocli.CommandLine.Parameters;
             "Publishing the same file again updates its sources; --chat-template, --url and --min-stages keep their values unless given."
         })
 public final class PublishCommand extends Subcommand {
+
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
@@ -338,6 +339,7 @@ public final class PublishCommand extends Subcommand {
             throws InterruptedException {
         PublishOptions options = options(chatTemplate, serve, transport);
         long bytes = origin.model().fileBytes();
+        origin.keepLongScanUnder(data.path(""));
         try (Progress bar = Progress.ofBytes("Reading " + origin.fileName(), bytes)) {
             return Publisher.publish(origin, options, bar::update);
         } catch (StoreException e) {

@@ -156,6 +156,7 @@ final class LocalOperatorTools implements OperatorTools {
         try {
             ModelOrigin origin =
                     ModelLocator.open(model, file, System.getenv(), listener::onNotice);
+            origin.keepLongScanUnder(data);
             listener.onNotice(describeMemoryNeeded(origin));
             PublishOptions options =
                     PublishOptions.local(

@@ -14,13 +14,13 @@ import org.slf4j.LoggerFactory;
  * The size and times that a stored file had when its checksums were last verified. While they are
  * unchanged, the file is loaded without being hashed first, which would take minutes.
  */
-record FileStamp(String attributes) {
+public record FileStamp(String attributes) {
     private static final Logger LOG = LoggerFactory.getLogger(FileStamp.class);
 
     /** The coarsest resolution of a modification time, that of FAT. */
     private static final long TIME_RESOLUTION_MILLIS = 2_000;
 
-    static FileStamp of(Path file) throws IOException {
+    public static FileStamp of(Path file) throws IOException {
         // Unlike the modification time, ctime cannot be restored after a write.
         boolean hasCtime = file.getFileSystem().supportedFileAttributeViews().contains("unix");
         String names = hasCtime ? "unix:size,lastModifiedTime,ctime" : "size,lastModifiedTime";

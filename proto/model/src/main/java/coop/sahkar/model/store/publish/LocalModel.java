@@ -4,15 +4,30 @@ import coop.sahkar.model.folder.OllamaStore;
 import coop.sahkar.model.gguf.DefaultName;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufModel;
+import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorScan;
 import coop.sahkar.model.gguf.TensorSummary;
+import coop.sahkar.model.store.disk.FileStamp;
+import coop.sahkar.model.store.fetch.ScanJournal;
 import coop.sahkar.model.store.piece.Piece;
 import java.io.IOException;
+import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongConsumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** A model on this machine's disk. */
 public final class LocalModel implements ModelOrigin {
@@ -23,8 +38,11 @@ public final class LocalModel implements ModelOrigin {
     /** The deepest layout is {@code REPOSITORY/snapshots/COMMIT/QUANTIZATION/FILE}. */
     private static final int MAX_REPOSITORY_DEPTH = 4;
 
+    private static final int CHUNK_BYTES = 1 << 20;
+
     private final GgufFile file;
     private final String fileName;
+    private @Nullable Path scanFolder;
 
     private LocalModel(GgufFile file, String fileName) {
         this.file = file;
@@ -78,7 +96,57 @@ public final class LocalModel implements ModelOrigin {
     @Override
     public List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, InterruptedException {
-        return file.scan(threads, progress);
+        if (scanFolder == null) {
+            return file.scan(threads, progress);
+        }
+        StringBuilder identity = new StringBuilder();
+        for (Path part : file.parts()) {
+            identity.append(part.toRealPath()).append(FileStamp.of(part).attributes());
+        }
+        ScanJournal journal = ScanJournal.open(scanFolder, identity.toString());
+        long totalBytes = file.tensors().stream().mapToLong(GgufTensor::bytes).sum();
+        AtomicLong doneBytes = new AtomicLong();
+        LongConsumer onBytes = bytes -> progress.onProgress(doneBytes.addAndGet(bytes), totalBytes);
+        List<Callable<TensorSummary>> tasks = new ArrayList<>();
+        file.tensors().forEach(tensor -> tasks.add(() -> summarize(tensor, journal, onBytes)));
+        List<TensorSummary> summaries = new ArrayList<>();
+        try (ExecutorService executor = Executors.newFixedThreadPool(Math.max(1, threads))) {
+            for (Future<TensorSummary> task : executor.invokeAll(tasks)) {
+                summaries.add(task.get());
+            }
+        } catch (ExecutionException e) {
+            throw new IOException("%s cannot be read: %s".formatted(file.path(), e.getCause()), e);
+        } finally {
+            journal.save();
+        }
+        return summaries;
+    }
+
+    private TensorSummary summarize(GgufTensor tensor, ScanJournal journal, LongConsumer onBytes)
+            throws InterruptedException {
+        Optional<TensorSummary> saved = journal.summary(tensor);
+        if (saved.isPresent()) {
+            onBytes.accept(tensor.bytes());
+            return saved.get();
+        }
+        TensorScan scan = new TensorScan(tensor);
+        for (MemorySegment rest = file.data(tensor); rest.byteSize() > 0; ) {
+            if (Thread.interrupted()) {
+                throw new InterruptedException();
+            }
+            long count = Math.min(CHUNK_BYTES, rest.byteSize());
+            scan.update(rest.asSlice(0, count).asByteBuffer());
+            onBytes.accept(count);
+            rest = rest.asSlice(count);
+        }
+        TensorSummary summary = scan.finish();
+        journal.add(tensor, summary, "");
+        return summary;
+    }
+
+    @Override
+    public void keepScanIn(Path folder) {
+        scanFolder = folder;
     }
 
     @Override

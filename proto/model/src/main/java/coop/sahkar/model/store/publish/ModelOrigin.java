@@ -8,11 +8,14 @@ import coop.sahkar.model.store.piece.Piece;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.piece.TensorCatalog;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 
 /** The location of a model that is to be published: a local file or a model hub. */
 public interface ModelOrigin extends AutoCloseable {
+    long MIN_RESUMED_BYTES = 64L << 20;
+
     /** Returns the model's header and tensor list, without tensor data. */
     GgufModel model();
 
@@ -29,6 +32,16 @@ public interface ModelOrigin extends AutoCloseable {
      */
     List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, StoreException, InterruptedException;
+
+    /** Makes {@link #scan} save its progress in this folder, and resume from what is there. */
+    default void keepScanIn(Path folder) {}
+
+    /** Makes the scan resumable unless the model is so small that it is read again in seconds. */
+    default void keepLongScanUnder(Path dataFolder) {
+        if (model().fileBytes() >= MIN_RESUMED_BYTES) {
+            keepScanIn(dataFolder.resolve("scans"));
+        }
+    }
 
     /** Returns the projector that is published with the model; empty if there is none. */
     default Optional<Projector> projector() {

@@ -134,6 +134,11 @@ public final class ModelWithProjector implements ModelOrigin {
     }
 
     @Override
+    public void keepScanIn(Path folder) {
+        model.keepScanIn(folder);
+    }
+
+    @Override
     public List<String> addresses() {
         return model.addresses();
     }

@@ -13,6 +13,7 @@ import coop.sahkar.model.store.fetch.HttpSource;
 import coop.sahkar.model.store.fetch.InMemoryTarget;
 import coop.sahkar.model.store.fetch.ParallelFetch;
 import coop.sahkar.model.store.fetch.PieceFetcher;
+import coop.sahkar.model.store.fetch.ScanJournal;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.Piece;
@@ -20,6 +21,7 @@ import coop.sahkar.model.store.piece.Source;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -27,6 +29,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A model on a hub, of which only the header is kept locally. Workers download its tensors from the
@@ -45,6 +48,7 @@ public final class RemoteModel implements ModelOrigin {
     private final HubModel hubModel;
     private final PieceFetcher fetcher;
     private final GgufModel model;
+    private @Nullable Path scanFolder;
 
     private RemoteModel(HubModel hubModel, PieceFetcher fetcher, GgufModel model) {
         this.hubModel = hubModel;
@@ -137,24 +141,46 @@ public final class RemoteModel implements ModelOrigin {
         AtomicLong done = new AtomicLong();
         long total = model.fileBytes();
         List<DigestTarget> targets = new ArrayList<>();
+        List<ScanJournal> journals = new ArrayList<>();
         long start = 0;
         for (HubFile file : hubModel.files()) {
             String sha256 = file.sha256().isEmpty() ? DigestTarget.UNKNOWN_SHA256 : file.sha256();
             Piece wholeFile =
                     new Piece(Piece.FILE_PREFIX + file.path(), start, file.bytes(), sha256);
+            String identity =
+                    String.join(
+                            " ",
+                            hubModel.urls().getFirst().toString(),
+                            file.path(),
+                            Long.toString(start),
+                            sha256);
+            journals.add(ScanJournal.open(scanFolder, identity));
             targets.add(
                     new DigestTarget(
                             wholeFile,
                             tensorsIn(wholeFile),
+                            journals.getLast(),
                             delta -> progress.onProgress(done.addAndGet(delta), total)));
             start += file.bytes();
         }
-        new ParallelFetch(fetcher, new Cancellation()).run(List.copyOf(targets));
+        List<DigestTarget> unfinished = new ArrayList<>(targets);
+        unfinished.removeIf(
+                target -> target.bytesReceived() == target.piece().bytes() && target.verify());
+        try {
+            new ParallelFetch(fetcher, new Cancellation()).run(List.copyOf(unfinished));
+        } finally {
+            journals.forEach(ScanJournal::save);
+        }
         Map<String, TensorSummary> summaries = new HashMap<>();
         targets.forEach(target -> summaries.putAll(target.summaries()));
         return model.tensors().stream()
                 .map(tensor -> Objects.requireNonNull(summaries.get(tensor.name())))
                 .toList();
+    }
+
+    @Override
+    public void keepScanIn(Path folder) {
+        scanFolder = folder;
     }
 
     private List<GgufTensor> tensorsIn(Piece file) {

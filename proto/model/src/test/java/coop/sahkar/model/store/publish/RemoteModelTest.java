@@ -25,9 +25,11 @@ import coop.sahkar.model.hub.HubName;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.SleepSkippingTime;
 import coop.sahkar.model.store.TensorService;
+import coop.sahkar.model.store.disk.FileStamp;
 import coop.sahkar.model.store.disk.StoredFile;
 import coop.sahkar.model.store.disk.TensorStore;
 import coop.sahkar.model.store.fetch.HttpSource;
+import coop.sahkar.model.store.fetch.ScanJournal;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.FetchProgress;
@@ -45,14 +47,17 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -134,6 +139,97 @@ class RemoteModelTest {
             assertThatThrownBy(() -> one.scan(1, ProgressListener.NONE))
                     .isInstanceOf(StoreException.class)
                     .hasMessageContaining("sent for the file tiny-Q8_0.gguf does not match");
+        }
+    }
+
+    /** Scans a model with a saved journal, and stops once this share of it is read. */
+    private void scanUntil(String name, double share, boolean corrupt) throws Exception {
+        try (RemoteModel model = open(name, hub.environment())) {
+            model.keepScanIn(directory);
+            hub.corruptsData = corrupt;
+            ProgressListener stop =
+                    (done, total) -> {
+                        if (done > share * total) {
+                            throw new IllegalStateException("stopped");
+                        }
+                    };
+            assertThatThrownBy(() -> model.scan(1, stop)).hasRootCauseMessage("stopped");
+            hub.corruptsData = false;
+        }
+    }
+
+    /** Checks the result of a resumed scan, and returns the progress that it reported. */
+    private List<Long> resume(String name, Path local) throws Exception {
+        try (RemoteModel model = open(name, hub.environment());
+                LocalModel expected = LocalModel.open(local)) {
+            model.keepScanIn(directory);
+
+            List<Long> done = Collections.synchronizedList(new ArrayList<>());
+            // The samples depend on how the data arrives.
+            assertThat(model.scan(1, (bytes, _) -> done.add(bytes)))
+                    .usingRecursiveComparison()
+                    .ignoringFields("zeros.samples", "zeros.zeroSamples")
+                    .isEqualTo(expected.scan(1, ProgressListener.NONE));
+            return done;
+        }
+    }
+
+    @Test
+    void aRestartedScanResumesAndAFinishedOneReadsNothing() throws Exception {
+        scanUntil("user/one", 0.7, false);
+        long size = Files.size(whole);
+        assertThat(resume("user/one", whole))
+                .hasSizeGreaterThan(1)
+                .allMatch(done -> done > size / 2);
+
+        assertThat(resume("user/one", whole)).allMatch(done -> done > size - 32);
+
+        Path part = models.resolve("several/tiny-Q8_0-00001-of-00003.gguf");
+        scanUntil("user/several", 0.7, false);
+        resume("user/several", part);
+    }
+
+    @Test
+    void corruptDataFromBeforeARestartFailsTheHubsChecksumAndIsReadAgain() throws Exception {
+        scanUntil("user/one", 0.7, true);
+        assertThat(resume("user/one", whole)).contains(0L).endsWith(Files.size(whole));
+    }
+
+    @Test
+    void aDamagedJournalIsIgnored() throws Exception {
+        resume("user/one", whole);
+        try (Stream<Path> journals = Files.list(directory)) {
+            Path journal = journals.findFirst().orElseThrow();
+            Files.writeString(journal, Files.readString(journal).replace("false", "true"));
+        }
+        assertThat(resume("user/one", whole).getFirst()).isLessThan(Files.size(whole) / 2);
+    }
+
+    @Test
+    void aLocalFileIsReadAgainOnlyIfItHasChanged() throws Exception {
+        Path copy = Files.copy(whole, directory.resolve("copy.gguf"));
+        Files.setLastModifiedTime(copy, FileTime.fromMillis(0));
+        List<TensorSummary> original = scanLocal(copy);
+        // Only a scan that uses the journal can return this summary.
+        TensorSummary planted = new TensorSummary("ab".repeat(32), original.getFirst().zeros());
+        try (LocalModel model = LocalModel.open(copy)) {
+            assertThat(original).isEqualTo(model.scan(1, ProgressListener.NONE));
+            ScanJournal journal =
+                    ScanJournal.open(
+                            directory, copy.toRealPath() + FileStamp.of(copy).attributes());
+            journal.add(model.model().tensors().getFirst(), planted, "");
+            journal.save();
+        }
+        assertThat(scanLocal(copy)).startsWith(planted);
+
+        Files.write(copy, Files.readAllBytes(whole));
+        assertThat(scanLocal(copy)).isEqualTo(original);
+    }
+
+    private List<TensorSummary> scanLocal(Path path) throws Exception {
+        try (LocalModel model = LocalModel.open(path)) {
+            model.keepScanIn(directory);
+            return model.scan(2, ProgressListener.NONE);
         }
     }
 
