@@ -4,8 +4,10 @@ import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.Inheritance;
 import coop.sahkar.proto.time.Time;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -64,6 +66,9 @@ public final class ModelDemandLoop implements AutoCloseable {
             if (model.phase().isIncomplete()
                     && log.isLeader()
                     && routes.availability(model).readiness().ready()) {
+                for (Command change : Inheritance.draftChanges(log.state(), model)) {
+                    log.propose(change).ifPresent(refusal -> LOG.warn("{}", refusal.message()));
+                }
                 var _ = log.propose(new CompletePublication(model.id(), time.unixMillis()));
             }
         }

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PublicationPhase;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
@@ -14,6 +15,7 @@ import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.Inheritance;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.PeerGate;
@@ -87,7 +89,23 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             throw failure(Status.INVALID_ARGUMENT, problem.get());
         }
         ModelRecord existing = log.state().models().get(manifest.id());
-        int previousMinStages = existing == null ? 0 : existing.minStages();
+        Naming naming = naming(request, manifest.id());
+        Optional<ModelRecord> replaced =
+                log.state()
+                        .nameHolder(manifest.name())
+                        .filter(other ->
+                                naming == Naming.REPLACE && !other.id().equals(manifest.id()));
+        Optional<String> loss =
+                replaced.flatMap(other -> Inheritance.check(log.state(), other, manifest));
+        if (loss.isPresent()) {
+            throw failure(Status.FAILED_PRECONDITION, loss.get());
+        }
+        int previousMinStages =
+                existing == null
+                                || (replaced.isPresent()
+                                        && existing.phase() == PublicationPhase.REPLACED)
+                        ? replaced.map(ModelRecord::minStages).orElse(0)
+                        : existing.minStages();
         propose(
                 actor(publisher, manifest.id())
                         .attribute(
@@ -100,7 +118,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
                                                 ? request.getMinStages()
                                                 : previousMinStages,
                                         unixMillis.getAsLong(),
-                                        naming(request, manifest.id())),
+                                        naming),
                                 log.state()));
         return PublishReply.newBuilder()
                 .setModelId(manifest.id())

@@ -122,12 +122,29 @@ public record PoolState(
 
     /**
      * Returns a session's maximum positions: the model's training context, capped by its own
-     * setting or else by the policy.
+     * setting or else by the policy. A replacement is loaded with the setting that it will inherit.
      */
     public int contextLength(ModelRecord model) {
-        int limit =
-                model.contextTokens() > 0 ? model.contextTokens() : policy.maxSessionPositions();
+        int own =
+                model.contextTokens() > 0
+                        ? model.contextTokens()
+                        : predecessor(model).map(ModelRecord::contextTokens).orElse(0);
+        int limit = own > 0 ? own : policy.maxSessionPositions();
         return Math.min(limit, model.manifest().contextLength());
+    }
+
+    /** Returns the model that has a name. */
+    public Optional<ModelRecord> nameHolder(String name) {
+        return models.values().stream()
+                .filter(model -> model.phase().hasName() && model.manifest().name().equals(name))
+                .findFirst();
+    }
+
+    /** Returns the model whose name this one is about to take. */
+    public Optional<ModelRecord> predecessor(ModelRecord model) {
+        return model.phase() == PublicationPhase.REPLACING
+                ? nameHolder(model.manifest().name())
+                : Optional.empty();
     }
 
     /** Returns the models that match {@code idOrName}: none, one, or several with the same name. */

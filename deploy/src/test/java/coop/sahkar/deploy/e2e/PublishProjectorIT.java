@@ -105,7 +105,19 @@ class PublishProjectorIT {
             assertThat(imageProblem(pool).message())
                     .contains("serve only text", "worker-1", "sahkar llama");
             assertThat(pool.run("status")).contains("reads no images for idefics3");
+            checkReplacement(pool, model);
+            Path original = Files.copy(model, folder.resolve("original.gguf"));
             checkCopies(pool, model, text, vision);
+            assertThat(
+                            pool.run(
+                                            "publish",
+                                            original.toString(),
+                                            "--name",
+                                            "idefics3",
+                                            "--replace",
+                                            "--no-mmproj")
+                                    .strip())
+                    .isEqualTo(text);
         }
     }
 
@@ -114,6 +126,12 @@ class PublishProjectorIT {
         RouteResult result =
                 coordinator.routes().select(RouteQuery.newSession("idefics3", 16).withImages(true));
         return ((RouteResult.NoRoute) result).problem();
+    }
+
+    private void checkReplacement(InProcessPool pool, Path model) throws Exception {
+        Path alone = Files.createDirectories(folder.resolve("text/only")).resolve("idefics3.gguf");
+        assertThat(pool.fails("publish", Files.copy(model, alone).toString(), "--replace"))
+                .contains("reads images", "--mmproj FILE", "--no-mmproj");
     }
 
     /**

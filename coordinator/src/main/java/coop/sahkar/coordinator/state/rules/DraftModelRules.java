@@ -56,7 +56,7 @@ final class DraftModelRules {
                 state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
     }
 
-    private static Optional<String> validate(ModelManifest model, ModelManifest draft) {
+    static Optional<String> validate(ModelManifest model, ModelManifest draft) {
         for (ModelManifest manifest : List.of(model, draft)) {
             if (ModelTask.of(manifest) != ModelTask.GENERATION) {
                 return Optional.of(

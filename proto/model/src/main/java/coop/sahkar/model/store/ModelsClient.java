@@ -19,6 +19,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -60,7 +61,8 @@ public final class ModelsClient {
                 "the model cannot be published", millis, stub -> stub.publish(request));
     }
 
-    public List<String> findIdsByName(String name) throws StoreException, InterruptedException {
+    /** Lists the versions of a model, first the one that has the name. */
+    public List<ModelStatus> versions(String name) throws StoreException, InterruptedException {
         return callWithRetry(
                         "the models cannot be listed",
                         CALL_TIMEOUT_MILLIS,
@@ -68,7 +70,7 @@ public final class ModelsClient {
                 .getModelsList()
                 .stream()
                 .filter(model -> model.getName().equals(name))
-                .map(ModelStatus::getModelId)
+                .sorted(Comparator.comparing(ModelStatus::getNameIsTaken))
                 .toList();
     }
 

@@ -88,7 +88,7 @@ public final class PublishCommand extends Subcommand {
     @Option(
             names = "--replace",
             description =
-                    "Take the name from the published model that has it, once workers serve this one. Without it, a taken name is refused.")
+                    "Take the name from the published model that has it, once workers serve this one. It keeps that model's settings. Without this option, a taken name is refused.")
     private boolean replace;
 
     @Option(
@@ -99,6 +99,12 @@ public final class PublishCommand extends Subcommand {
                 "another GGUF file, or one of chatml, gemma, llama3, phi3, zephyr. Default: unchanged if already published."
             })
     private @Nullable String template;
+
+    @Option(
+            names = "--no-chat-template",
+            description =
+                    "Use the model's own chat template, also if the published version overrides it.")
+    private boolean withoutTemplate;
 
     @Option(
             names = "--mmproj",
@@ -161,12 +167,13 @@ public final class PublishCommand extends Subcommand {
     private void adopt(StoredCopy copy, Transport transport) throws InterruptedException {
         if (!name.isEmpty()
                 || template != null
+                || withoutTemplate
                 || projector != null
                 || withoutProjector
                 || !urls.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "A coordinator's copy is published as it was; leave out --name, --chat-template, --mmproj, --no-mmproj and --url.");
+                    "A coordinator's copy is published as it was; leave out --name, --chat-template, --no-chat-template, --mmproj, --no-mmproj and --url.");
         }
         GgufManifest manifest = copy.manifest();
         listen.defaultToAddressFacing(
@@ -207,6 +214,10 @@ public final class PublishCommand extends Subcommand {
                         "No coordinator relays this download (older versions cannot), so workers must reach %s directly."
                                 .formatted(published.sources().getFirst()));
                 hintsWithoutRelay.forEach(this::note);
+            }
+            if (template == null && !published.chatTemplate().isEmpty()) {
+                note(
+                        "It keeps the chat template override; --no-chat-template --replace drops that.");
             }
             published.warning().ifPresent(this::note);
             chatWarning(published).ifPresent(this::note);
@@ -316,6 +327,10 @@ public final class PublishCommand extends Subcommand {
     }
 
     private String readTemplate() {
+        if (template != null && withoutTemplate) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Use either --chat-template or --no-chat-template.");
+        }
         try {
             return template == null ? "" : ChatTemplateOverride.read(template);
         } catch (StoreException e) {
@@ -327,6 +342,7 @@ public final class PublishCommand extends Subcommand {
         return PublishOptions.local(coordinators(), Time.system())
                 .withName(name)
                 .withReplace(replace)
+                .withDropped(withoutTemplate, withoutProjector)
                 .withChatTemplate(chatTemplate)
                 .withMinStages(minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)
                 .withSources(urls, serve)

@@ -4,6 +4,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.operator.OperatorTools;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.cli.connect.CoordinatorStatuses;
 import coop.sahkar.deploy.cli.doctor.Diagnosis;
 import coop.sahkar.deploy.cli.doctor.Finding;
@@ -17,6 +18,7 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.model.gguf.GgufFileName;
 import coop.sahkar.model.gguf.PartName;
+import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Sidecars;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.ModelOrigin;
@@ -162,7 +164,7 @@ final class LocalOperatorTools implements OperatorTools {
                     PublishOptions.local(
                                     List.of(address.listen().forLocalClient().toString()),
                                     coordinator.time())
-                            .withReplace(replace)
+                            .withReplace(replace || isAdoptedAsReplacement(model))
                             .withSources(List.of(), origin.requiresServing())
                             .withBind(
                                     new InetSocketAddress(address.listen().host(), 0),
@@ -183,6 +185,12 @@ final class LocalOperatorTools implements OperatorTools {
         } catch (CommandFailure | StoreException e) {
             throw new IOException(e.getMessage(), e);
         }
+    }
+
+    private boolean isAdoptedAsReplacement(String model) {
+        PoolState state = coordinator.pool().state();
+        return state.isAdoptedAsReplacement(
+                state.governance().approvedModels().getOrDefault(model, ""));
     }
 
     private Optional<Path> publishableFile(String model) throws IOException {

@@ -15,6 +15,8 @@ import java.util.function.Consumer;
  * @param coordinators coordinator addresses as host:port; one reachable coordinator is enough
  * @param minStages the minimum number of spans; 0 for as few as fit, or {@link #KEEP_MIN_STAGES}
  * @param replace whether the model takes its name from another one, once it is ready
+ * @param dropChatTemplate whether it does without the previous version's chat template override
+ * @param dropProjector whether it may replace a version that reads images, although it does not
  * @param sources additional addresses that serve the same file by byte range
  * @param serve whether this process serves the file to workers
  * @param bind the listen address for serving; port 0 picks a free port
@@ -29,6 +31,8 @@ public record PublishOptions(
         List<String> coordinators,
         int minStages,
         boolean replace,
+        boolean dropChatTemplate,
+        boolean dropProjector,
         List<String> sources,
         boolean serve,
         InetSocketAddress bind,
@@ -65,6 +69,14 @@ public record PublishOptions(
         return with(b -> b.replace = newReplace);
     }
 
+    /** Returns a copy that gives up these parts of the previous version. */
+    public PublishOptions withDropped(boolean template, boolean projector) {
+        return with(b -> {
+            b.dropChatTemplate = template;
+            b.dropProjector = projector;
+        });
+    }
+
     /** Returns a copy with other sources; {@code alsoServe} makes this process a source too. */
     public PublishOptions withSources(List<String> newSources, boolean alsoServe) {
         return with(b -> {
@@ -90,6 +102,8 @@ public record PublishOptions(
         builder.chatTemplate = chatTemplate;
         builder.minStages = minStages;
         builder.replace = replace;
+        builder.dropChatTemplate = dropChatTemplate;
+        builder.dropProjector = dropProjector;
         builder.sources = sources;
         builder.serve = serve;
         builder.bind = bind;
@@ -107,6 +121,8 @@ public record PublishOptions(
         final List<String> coordinators;
         int minStages = KEEP_MIN_STAGES;
         boolean replace;
+        boolean dropChatTemplate;
+        boolean dropProjector;
         List<String> sources = List.of();
         boolean serve = true;
         InetSocketAddress bind = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
@@ -127,6 +143,8 @@ public record PublishOptions(
                     coordinators,
                     minStages,
                     replace,
+                    dropChatTemplate,
+                    dropProjector,
                     sources,
                     serve,
                     bind,

@@ -72,14 +72,17 @@ public final class Publisher {
             }
             String name = options.name().isEmpty() ? origin.defaultName() : options.name();
             new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
+            PreviousVersions versions = new PreviousVersions(name, options);
+            String inheritedTemplate = versions.checkReplacement(origin);
             List<TensorSummary> summaries = origin.scan(options.threads(), progress);
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
             List<String> digests = TensorSummary.digests(summaries);
             GgufManifest manifest = buildManifest(origin, name, options.chatTemplate(), digests);
-            Optional<GgufManifest> previous = previousVersion(manifest, options);
+            Optional<GgufManifest> previous = versions.ofSameFile(manifest);
             String previousTemplate = previous.map(GgufManifest::chatTemplate).orElse("");
-            if (options.chatTemplate().isEmpty() && !previousTemplate.isEmpty()) {
-                manifest = buildManifest(origin, name, previousTemplate, digests);
+            String keptTemplate = previousTemplate.isEmpty() ? inheritedTemplate : previousTemplate;
+            if (versions.keepsTemplate() && !keptTemplate.isEmpty()) {
+                manifest = buildManifest(origin, name, keptTemplate, digests);
             }
             // A version that only adds a projector takes over the name without being asked to.
             boolean addsProjector =
@@ -112,29 +115,6 @@ public final class Publisher {
         return projector.isPresent()
                 ? ManifestBuilder.addProjector(manifest, projector.get())
                 : manifest;
-    }
-
-    /**
-     * Returns the manifest under which the same file was published with this name, this one if
-     * possible; empty if it never was.
-     */
-    private static Optional<GgufManifest> previousVersion(
-            GgufManifest manifest, PublishOptions options)
-            throws StoreException, InterruptedException {
-        ModelsClient client =
-                new ModelsClient(options.coordinators(), options.transport(), options.time());
-        List<String> ids = client.findIdsByName(manifest.name());
-        if (ids.contains(manifest.id())) {
-            return Optional.of(manifest);
-        }
-        for (String id : ids) {
-            GgufManifest other = client.manifest(id);
-            if (other.tensors().equals(manifest.tensors())
-                    && other.keyValues().equals(manifest.keyValues())) {
-                return Optional.of(other);
-            }
-        }
-        return Optional.empty();
     }
 
     private static void throwIfPresent(Optional<String> problem) throws StoreException {
