@@ -41,6 +41,11 @@ final class HostedShard {
     volatile String failure = "";
     long memoryBytes;
 
+    /** The rows computed at the last tick of its drain; -1 before the first. */
+    private long drainRows = -1;
+
+    private boolean wasBusy;
+
     ShardFetcher.@Nullable Fetched fetched;
     @Nullable StageEngine engine;
 
@@ -101,6 +106,21 @@ final class HostedShard {
             return encoding.stats(spec.kvCells());
         }
         return stage == null ? null : stage.stats();
+    }
+
+    /** True if it is draining, and is computing or has computed since the last call. */
+    boolean advancesDrain() {
+        StageStats stats = phase == ShardPhase.DRAINING ? stats() : null;
+        if (stats == null) {
+            return false;
+        }
+        boolean busy = engine != null && engine.isBusy();
+        // A single busy tick may be only a probe, which stalled sessions get too.
+        boolean advanced =
+                (drainRows >= 0 && stats.rowsComputed() > drainRows) || (busy && wasBusy);
+        drainRows = stats.rowsComputed();
+        wasBusy = busy;
+        return advanced;
     }
 
     /** Closes all resources in order. May block until the current batch finishes. */

@@ -170,6 +170,12 @@ public final class ShardHost implements AutoCloseable {
     private void tick() {
         try {
             if (needsTicks) {
+                for (HostedShard shard : List.copyOf(hosted.values())) {
+                    if (shard.advancesDrain()) {
+                        handle(new ShardStateMachine.Computed(shard.instance));
+                    }
+                }
+
                 List<Instance> idle =
                         hosted.values().stream()
                                 .filter(ShardHost::hasFinishedDraining)

@@ -58,6 +58,12 @@ public final class ShardStateMachine {
     /** The second round acts on what the first one removed or freed. */
     private static final int MAX_RECONCILE_ROUNDS = 2;
 
+    /** How long a draining shard that has computed waits for the other stages of a slow route. */
+    static final long COMPUTE_GAP_MILLIS = 5 * 60_000;
+
+    /** No drain lasts longer. The first turn of an agent on CPUs can take hours. */
+    static final long MAX_DRAIN_MILLIS = 4 * 60 * 60_000L;
+
     private static final long NEVER = Long.MAX_VALUE;
 
     /**
@@ -107,6 +113,9 @@ public final class ShardStateMachine {
             idle = List.copyOf(idle);
         }
     }
+
+    /** A draining shard has computed for its sessions, which extends its drain timeout. */
+    public record Computed(Instance shard) implements Event {}
 
     /** Requests a reconciliation because state outside the machine has changed. */
     public record Reconcile() implements Event {}
@@ -169,6 +178,7 @@ public final class ShardStateMachine {
         String failure = "";
         long memoryBytes;
         long retryAtMillis;
+        long drainStartMillis;
         long drainUntilMillis;
         boolean loadStarted;
         boolean unloading;
@@ -227,7 +237,7 @@ public final class ShardStateMachine {
     /**
      * Creates a running machine without shards.
      *
-     * @param drainMillis how long sessions may keep running on an unassigned shard
+     * @param drainMillis how long an unassigned shard keeps sessions for which it computes nothing
      * @param retry backoff before a failed shard is retried
      * @param random the source of the backoff's jitter
      */
@@ -298,6 +308,10 @@ public final class ShardStateMachine {
             case Unloaded(Instance instance) ->
                     shards.values().removeIf(s -> s.unloading && s.instance.equals(instance));
             case Tick(List<Instance> idle) -> tick(idle, nowMillis);
+            case Computed(Instance instance) -> {
+                ifActive(instance, shard -> extendDrain(shard, nowMillis));
+                yield false;
+            }
             case Reconcile() -> true;
             case Leave() -> {
                 leave();
@@ -418,8 +432,15 @@ public final class ShardStateMachine {
 
     private void drain(Shard shard, long nowMillis) {
         shard.transitionTo(ShardPhase.DRAINING);
+        shard.drainStartMillis = nowMillis;
         shard.drainUntilMillis = state == HostState.LEAVING ? NEVER : nowMillis + drainMillis;
         effects.add(new Drain(shard.instance));
+    }
+
+    private static void extendDrain(Shard shard, long nowMillis) {
+        long until =
+                Math.min(nowMillis + COMPUTE_GAP_MILLIS, shard.drainStartMillis + MAX_DRAIN_MILLIS);
+        shard.drainUntilMillis = Math.max(shard.drainUntilMillis, until);
     }
 
     private void drop(Shard shard) {

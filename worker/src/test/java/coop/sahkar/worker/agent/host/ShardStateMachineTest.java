@@ -85,6 +85,18 @@ class ShardStateMachineTest {
     }
 
     @Test
+    void aShardDrainsForAsLongAsItComputesUpToALimit() {
+        Instance shard = startServing(A);
+        assign();
+        while (nowMillis < ShardStateMachine.MAX_DRAIN_MILLIS) {
+            assertThat(handle(TICK)).isEmpty();
+            handle(new ShardStateMachine.Computed(shard));
+            nowMillis += ShardStateMachine.COMPUTE_GAP_MILLIS - 1;
+        }
+        assertThat(handle(TICK)).containsExactly(new Unregister(shard), new Unload(shard));
+    }
+
+    @Test
     void aNewShardWaitsUntilTheOldOneIsUnloaded() {
         Instance old = startServing(A);
         Instance next = assign(B).getLast().shard();
