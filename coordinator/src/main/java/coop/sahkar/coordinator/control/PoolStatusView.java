@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.routing.RepairLog;
+import coop.sahkar.coordinator.routing.ReplacementFailure;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -301,6 +302,8 @@ public final class PoolStatusView {
                 .setPinned(model.pinned())
                 .setNeededBytes(facts(model).size().neededBytes())
                 .setFirstLoad(model.phase().isIncomplete())
+                .setReplacementFailed(
+                        plan.failure(model).filter(ReplacementFailure::isFinal).isPresent())
                 .setHasSpare(readiness.holders() > 1)
                 .setVision(model.manifest().readsImages())
                 .setNameIsTaken(!model.phase().hasName());

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.routing.ReplacementFailure;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
@@ -29,6 +30,9 @@ import java.util.stream.Collectors;
  * unload would lose. While another model waits, it keeps its memory for at most one turn, which
  * lasts {@link #LOADS_PER_TURN} reloads. So swaps take a small share of the time, and waiting
  * models get their turns in the order of their first request.
+ *
+ * <p>A replacement waits like a requested model, unless {@link Replacements} has suspended it. A
+ * pin yields only to the other versions of its model.
  */
 final class LoadOrderBuilder {
     /** A little more than the interval of the reports that show other coordinators' sessions. */
@@ -55,7 +59,8 @@ final class LoadOrderBuilder {
         WAITING,
         NEWLY_PUBLISHED,
         LOADED,
-        UNLOADED
+        UNLOADED,
+        SUSPENDED
     }
 
     /** What the reports have shown of one model. Times are Unix milliseconds. */
@@ -86,6 +91,7 @@ final class LoadOrderBuilder {
     }
 
     private final Map<String, History> histories = new TreeMap<>();
+    private final Replacements replacements = new Replacements();
     private long generation = -1;
     private Set<String> placed = Set.of();
 
@@ -93,9 +99,13 @@ final class LoadOrderBuilder {
      * Returns the order for this snapshot.
      *
      * @param draining the models that accept no new requests
+     * @param unplaceable the models that lack memory or a source
      */
     LoadOrder build(
-            PlacementSnapshot snapshot, List<WorkerPresence> workers, Set<String> draining) {
+            PlacementSnapshot snapshot,
+            List<WorkerPresence> workers,
+            Set<String> draining,
+            Set<String> unplaceable) {
         PoolState state = snapshot.state();
         long now = snapshot.unixMillis();
         List<ModelRecord> models =
@@ -103,11 +113,12 @@ final class LoadOrderBuilder {
                         .filter(model -> !state.staysLoaded(model, now))
                         .toList();
         histories.keySet().retainAll(models.stream().map(ModelRecord::id).toList());
+        readPlacement(state.placement());
+        replacements.observe(snapshot, workers, placed, unplaceable);
         if (models.isEmpty()) {
             return LoadOrder.EMPTY;
         }
 
-        readPlacement(state.placement());
         readReports(models, workers, state.policy().cacheOnDisk());
         models.forEach(model -> advance(model, draining.contains(model.id()), now));
         OptionalLong oldestWait =
@@ -117,14 +128,10 @@ final class LoadOrderBuilder {
                         .min();
         Function<ModelRecord, Rank> rank = model -> rank(model, oldestWait.orElse(now), now);
         Comparator<ModelRecord> byPriority =
-                Comparator.comparing(rank)
-                        .thenComparingLong(model ->
-                                switch (rank.apply(model)) {
-                                    case IN_USE -> history(model).readySinceMillis;
-                                    case WAITING -> waitingSince(model);
-                                    case NEWLY_PUBLISHED, LOADED, UNLOADED ->
-                                            -model.usage().usedAtMillis();
-                                });
+                Comparator.comparing(
+                                (ModelRecord model) -> !sharesPin(state, model, rank.apply(model)))
+                        .thenComparing(rank)
+                        .thenComparingLong(model -> orderWithin(rank.apply(model), model));
         return new LoadOrder(
                 models.stream().sorted(byPriority).map(ModelRecord::id).toList(),
                 placed,
@@ -133,6 +140,29 @@ final class LoadOrderBuilder {
                 oldestWait.isPresent()
                         || !draining.isEmpty()
                         || models.stream().anyMatch(model -> model.phase().isIncomplete()));
+    }
+
+    /** Returns why replacements have given up their memory, by model id. */
+    Map<String, ReplacementFailure> failedReplacements() {
+        return replacements.failures();
+    }
+
+    /** True for a pinned model, and for another version of one while that version is wanted. */
+    private static boolean sharesPin(PoolState state, ModelRecord model, Rank rank) {
+        return model.pinned()
+                || ((rank == Rank.IN_USE || rank == Rank.WAITING)
+                        && state.nameHolder(model.manifest().name())
+                                .filter(ModelRecord::pinned)
+                                .isPresent());
+    }
+
+    private long orderWithin(Rank rank, ModelRecord model) {
+        return switch (rank) {
+            case IN_USE -> history(model).readySinceMillis;
+            case WAITING ->
+                    replacements.awaitsDownload(model.id()) ? Long.MAX_VALUE : waitingSince(model);
+            case NEWLY_PUBLISHED, LOADED, UNLOADED, SUSPENDED -> -model.usage().usedAtMillis();
+        };
     }
 
     private static Set<String> ids(List<ModelRecord> models, Predicate<ModelRecord> filter) {
@@ -214,7 +244,8 @@ final class LoadOrderBuilder {
     private boolean isWaiting(ModelRecord model, long now) {
         ModelUsage usage = model.usage();
         return model.phase() == PublicationPhase.REPLACING
-                || (usage.isWaiting(now) && usage.waitedAtMillis() > history(model).openAtMillis);
+                ? !replacements.isSuspended(model.id())
+                : usage.isWaiting(now) && usage.waitedAtMillis() > history(model).openAtMillis;
     }
 
     private long waitingSince(ModelRecord model) {
@@ -225,6 +256,9 @@ final class LoadOrderBuilder {
     }
 
     private Rank rank(ModelRecord model, long oldestWaitMillis, long now) {
+        if (replacements.isSuspended(model.id())) {
+            return Rank.SUSPENDED;
+        }
         History history = history(model);
         boolean isPlaced = placed.contains(model.id());
         long turnMillis =
@@ -233,7 +267,7 @@ final class LoadOrderBuilder {
         boolean hasTurn = now - Math.max(history.readySinceMillis, oldestWaitMillis) < turnMillis;
         if (history.ready
                 ? isRecentlyBusy(history, now, MAX_GRACE_MILLIS) && hasTurn
-                : isPlaced && isWaiting(model, now)) {
+                : isPlaced && isWaiting(model, now) && !replacements.awaitsDownload(model.id())) {
             return Rank.IN_USE;
         }
         if (isWaiting(model, now)) {

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.routing.ReplacementFailure;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
@@ -77,7 +78,7 @@ public final class PlacementController {
         observeGone(snapshot, workers);
         PlanInput view = viewBuilder.build(snapshot, workers, history);
         List<Command> proposals = new ArrayList<>();
-        LoadOrder order = orderBuilder.build(snapshot, workers, draining);
+        LoadOrder order = orderBuilder.build(snapshot, workers, draining, reasons().keySet());
         if (isSettled(view, snapshot.nowMillis())) {
             Plan target = planFor(view, order, snapshot);
             if (snapshot.isLeader()) {
@@ -110,6 +111,11 @@ public final class PlacementController {
      */
     public Set<String> draining() {
         return draining;
+    }
+
+    /** Returns why replacements have given up their memory, by model id. */
+    public Map<String, ReplacementFailure> failedReplacements() {
+        return orderBuilder.failedReplacements();
     }
 
     /** Returns the shards that each worker should download ahead of a change, by worker id. */

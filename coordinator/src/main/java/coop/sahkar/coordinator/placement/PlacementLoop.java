@@ -8,6 +8,8 @@ import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.routing.PlanOutcome;
+import coop.sahkar.coordinator.routing.ReplacementFailure;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
@@ -15,6 +17,7 @@ import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.proto.time.Time;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
@@ -42,6 +45,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     private final Time time;
     private boolean wasLeader;
     private volatile Set<String> draining = Set.of();
+    private volatile Map<String, ReplacementFailure> failedReplacements = Map.of();
     private volatile boolean frozen;
     private SortedSet<String> liveWorkers = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
@@ -88,6 +92,12 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     }
 
     @Override
+    public Optional<ReplacementFailure> failure(ModelRecord model) {
+        return Optional.ofNullable(failedReplacements.get(model.id()))
+                .filter(failure -> failure.concerns(model));
+    }
+
+    @Override
     public boolean isFrozen() {
         return frozen;
     }
@@ -115,6 +125,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             var proposals = controller.decide(snapshot);
             shortfalls = controller.shortfalls();
             reasons = controller.reasons();
+            failedReplacements = controller.failedReplacements();
             draining = frozen ? Set.of() : controller.draining();
             proposals.forEach(this::propose);
             // After the proposals, so that a prefetch is assigned before it leaves the list.

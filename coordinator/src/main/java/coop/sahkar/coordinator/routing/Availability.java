@@ -38,6 +38,18 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         String name = model.manifest().name();
         String reason = plan.reason(model.id());
         Readiness readiness = Readiness.of(state, model, holders, reason);
+        if (!readiness.ready() && state.predecessor(model).isPresent()) {
+            Optional<MarkedText> problem =
+                    plan.failure(model)
+                            .map(ReplacementFailure::explanation)
+                            .or(() ->
+                                    Optional.of(reason)
+                                            .filter(text -> !text.isEmpty())
+                                            .map(MarkedText::of));
+            if (problem.isPresent()) {
+                return stalledReplacement(name, readiness, problem.get());
+            }
+        }
         if (plan.isDraining(model.id())) {
             return waiting(name, List.of());
         }
@@ -97,6 +109,18 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                         missing,
                         MarkedText.format(
                                 "%s is waiting for memory that another model uses.", name)));
+    }
+
+    private static Availability stalledReplacement(
+            String name, Readiness readiness, MarkedText problem) {
+        MarkedText explanation =
+                MarkedText.format(
+                        "The new version of %s cannot be served, so the previous one keeps the name. %s",
+                        name, problem);
+        return new Availability(
+                ModelState.MODEL_STATE_UNAVAILABLE,
+                0,
+                new Readiness(false, 0, readiness.missing(), explanation));
     }
 
     /** Returns the report of each assigned shard; empty for one that is not reported yet. */

@@ -86,7 +86,9 @@ public final class ModelDemand {
                     ModelRecord model = state.models().get(entry.getKey());
                     Requests requests = entry.getValue();
                     boolean replaced = model != null && model.phase() == PublicationPhase.REPLACED;
+                    // The usage of a replacement holds the time of its publication.
                     if (model == null
+                            || model.phase() == PublicationPhase.REPLACING
                             || state.staysLoaded(model, now)
                             || (replaced && !requests.waiting)) {
                         requests.waiting = false;

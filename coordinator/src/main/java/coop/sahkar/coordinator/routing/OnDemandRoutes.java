@@ -18,7 +18,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
 
     private final PoolView pool;
     private final Liveness liveness;
-    private final PlanOutcome plan;
+    private final DeferredDrains plan;
     private final RouteSelector selector;
     private final RouteRepairer repairer;
     private final LongSupplier unixMillis;
@@ -33,16 +33,30 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
             LongSupplier unixMillis) {
         this.pool = pool;
         this.liveness = liveness;
-        this.plan = plan;
+        this.plan = new DeferredDrains(plan, unixMillis);
         this.selector = selector;
         this.repairer = repairer;
         this.unixMillis = unixMillis;
         this.absent = new AbsentWorkers(liveness);
     }
 
-    /** A first download may take hours, so no request waits for it. */
+    /** Returns the plan's outcome as requests meet it. */
+    public PlanOutcome outcome() {
+        return plan;
+    }
+
     @Override
     public RouteResult select(RouteQuery request) {
+        RouteResult result = route(request);
+        if (result instanceof RouteResult.Found(var found)) {
+            Ticket ticket = found.ticket().ticket();
+            plan.onRouted(ticket.session(), ticket.modelId());
+        }
+        return result;
+    }
+
+    /** A first download may take hours, so no request waits for it. */
+    private RouteResult route(RouteQuery request) {
         List<ModelRecord> found = pool.state().modelsNamed(request.model());
         if (found.size() != 1) {
             return selector.select(request);
@@ -118,6 +132,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
 
     @Override
     public void release(Ticket ticket) {
+        plan.onReleased(ticket.session());
         selector.release(ticket);
     }
 }

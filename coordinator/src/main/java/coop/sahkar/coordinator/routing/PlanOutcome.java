@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.state.ModelRecord;
+import java.util.Optional;
+
 /** What the last plan means for requests. */
 public interface PlanOutcome {
     /**
@@ -9,6 +12,13 @@ public interface PlanOutcome {
 
     /** True if the model accepts no new requests, because another one waits for its memory. */
     boolean isDraining(String modelId);
+
+    /**
+     * Returns why a replacement is no longer being loaded; empty if it is, or is no replacement.
+     */
+    default Optional<ReplacementFailure> failure(ModelRecord model) {
+        return Optional.empty();
+    }
 
     /** True if the placement no longer changes. */
     boolean isFrozen();

@@ -311,7 +311,11 @@ class ShardsInUseTest {
                             model(OTHER, false, second < 0 ? ModelUsage.NONE : waiting));
             PlacementSnapshot snapshot = snapshot(policy, models, Map.of("a", shard), second);
             LoadOrder order =
-                    builder.build(snapshot, List.copyOf(snapshot.presence().values()), Set.of());
+                    builder.build(
+                            snapshot,
+                            List.copyOf(snapshot.presence().values()),
+                            Set.of(),
+                            Set.of());
             if (order.models().getFirst().equals(OTHER.id())) {
                 break;
             }

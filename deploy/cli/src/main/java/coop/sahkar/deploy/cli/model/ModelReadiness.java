@@ -34,7 +34,8 @@ final class ModelReadiness {
      * prints what it waits for.
      *
      * @param replaces whether to wait for the model to get its name too
-     * @throws CommandFailure if the model is withdrawn meanwhile
+     * @throws CommandFailure if the model is withdrawn meanwhile, or is a replacement that fails to
+     *     load
      */
     static void awaitServed(
             List<CoordinatorAddress> coordinators,
@@ -47,9 +48,11 @@ final class ModelReadiness {
             long start = System.nanoTime();
             while (true) {
                 String reason;
+                boolean failed = false;
                 try {
                     ModelCoverage model =
                             coverage(PoolCalls.status(coordinators, transport), modelId);
+                    failed = model.getReplacementFailed();
                     int missing = missingLayers(model);
                     boolean unloaded = ModelStates.isUnloaded(model);
                     bar.update(
@@ -61,7 +64,7 @@ final class ModelReadiness {
                     }
                     reason =
                             model.getExplanation()
-                                    + (model.getCopy().getComplete()
+                                    + (model.getCopy().getComplete() && !failed
                                             ? " The coordinator has a copy, so Ctrl-C stops only this wait."
                                             : "");
                 } catch (CommandFailure failure) {
@@ -69,6 +72,9 @@ final class ModelReadiness {
                         throw failure;
                     }
                     reason = String.valueOf(failure.getMessage());
+                }
+                if (failed) {
+                    throw new CommandFailure(ExitCode.FAILED, reason);
                 }
                 long elapsedMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start);
                 report.line(reason, elapsedMillis).ifPresent(bar::printLine);
