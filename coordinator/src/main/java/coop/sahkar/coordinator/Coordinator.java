@@ -267,7 +267,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 repairLog,
                 audits.counts(),
                 modelFaults,
-                placement,
+                routes.outcome(),
                 time::unixMillis,
                 relay.manager()::relayedBytes);
     }
@@ -448,6 +448,16 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     /** Supplies the status with the state of this coordinator's copy of each model, by id. */
     public void setCopies(Function<String, Optional<ModelCopy>> copies) {
         statusView.setCopies(copies);
+        relay.sources()
+                .setCopies(id -> copies.apply(id).filter(ModelCopy::getComplete).isPresent());
+    }
+
+    /**
+     * Tells the workers that a copy has become complete or is gone, which decides what they may
+     * evict.
+     */
+    public void onCopyChanged() {
+        workerControl.requestSend();
     }
 
     /** The replicated state. */

@@ -79,17 +79,24 @@ final class AssignmentBuilder {
         return cached;
     }
 
-    Assignment of(String workerId) {
+    /**
+     * Builds an assignment that lets the worker evict the models, by id, of which the coordinator
+     * has a copy.
+     */
+    Assignment of(String workerId, Predicate<String> hasCopy) {
         Assignment.Builder assignment =
                 Assignment.newBuilder()
                         .setGeneration(state.placement().generation())
                         .setCacheOnDisk(state.policy().cacheOnDisk())
                         .addAllTicketKeys(ticketKeys(state));
         shards(workerId).forEach(assignment::addShards);
-        lastCopies(workerId).forEach(assignment::addLastCopies);
+        lastCopies(workerId).stream()
+                .filter(held -> !hasCopy.test(held.getModelId()))
+                .forEach(assignment::addLastCopies);
         if (prefetches.leading()) {
             assignment.setPrefetches(Prefetches.newBuilder().addAllShards(prefetches(workerId)));
         }
+
         return assignment.build();
     }
 

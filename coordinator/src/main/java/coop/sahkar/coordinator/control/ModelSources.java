@@ -17,6 +17,7 @@ public final class ModelSources {
     private final Function<String, Optional<PublisherOffer>> offers;
     private final Supplier<List<String>> relays;
     private final Predicate<String> isDown;
+    private volatile Predicate<String> copies = _ -> false;
 
     /**
      * Creates the selector.
@@ -58,6 +59,15 @@ public final class ModelSources {
             }
         }
         return sources;
+    }
+
+    /** Sets the test of whether this coordinator has a complete copy of a model, by id. */
+    public void setCopies(Predicate<String> hasCopy) {
+        copies = hasCopy;
+    }
+
+    boolean hasCopy(String modelId) {
+        return copies.test(modelId);
     }
 
     /** Checks a web server, or a publisher that has exited or does not use the relay. */

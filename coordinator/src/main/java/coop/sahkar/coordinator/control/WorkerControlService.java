@@ -461,7 +461,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             if (connection.enforceRevocations(revoked)) {
                 continue;
             }
-            Assignment assignment = assignments.of(id);
+            Assignment assignment = assignments.of(id, sources::hasCopy);
             WorkerPresence worker = presence.get(id);
             boolean leaving = worker != null && worker.state() == State.LEAVING;
             connection.sendAssignment(

@@ -41,7 +41,8 @@ import org.slf4j.LoggerFactory;
  * one at a time on one thread, from a publisher, another coordinator or the workers.
  *
  * <p>A copy may be the only one, so it is deleted only if {@link CopyRetention} proves that its
- * model was removed, or if it was replaced and its space is needed.
+ * model was removed, or if it was replaced and its space is needed. Publishing a model again
+ * verifies its copy, and downloads the damaged tensors.
  */
 public final class ModelCopies implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ModelCopies.class);
@@ -59,11 +60,14 @@ public final class ModelCopies implements AutoCloseable {
     private final PeriodicTask loop;
     private final Cancellation cancellation = new Cancellation();
 
-    /** These three are by model id. */
+    /** These four are by model id. */
     private final Map<String, ServedCopy> served = new ConcurrentHashMap<>();
 
     private final Map<String, ModelCopy> states = new ConcurrentHashMap<>();
     private final Map<String, Attempt> failures = new HashMap<>();
+
+    /** The model as it was when its copy was last made or verified. */
+    private final Map<String, ModelRecord> checked = new ConcurrentHashMap<>();
 
     /** The publication times by model id when the folder was last compared with the state. */
     private Map<String, Long> reconciled = Map.of("", 0L);
@@ -103,7 +107,17 @@ public final class ModelCopies implements AutoCloseable {
     private Optional<ModelCopy> state(String modelId) {
         return Optional.ofNullable(models().get(modelId))
                 .filter(ModelCopies::needsCopy)
-                .map(_ -> states.getOrDefault(modelId, ModelCopy.getDefaultInstance()));
+                .map(model ->
+                        isRepublished(model)
+                                ? ModelCopy.getDefaultInstance()
+                                : states.getOrDefault(modelId, ModelCopy.getDefaultInstance()));
+    }
+
+    /** Each publication stores a new list of sources, even an equal one; no other change does. */
+    @SuppressWarnings("ReferenceEquality")
+    private boolean isRepublished(ModelRecord model) {
+        ModelRecord last = checked.get(model.id());
+        return last != null && last.sources() != model.sources();
     }
 
     private Map<String, ModelRecord> models() {
@@ -121,9 +135,11 @@ public final class ModelCopies implements AutoCloseable {
             reconcileIfChanged(state);
             for (ModelRecord model : state.models().values()) {
                 ServedCopy copy = served.get(model.id());
-                if (copy != null && !copy.isIntact()) {
+                if (isRepublished(model) || (copy != null && !copy.isIntact())) {
                     stopServing(model.id());
+                    failures.remove(model.id());
                 }
+                checked.put(model.id(), model);
                 if (needsCopy(model) && !served.containsKey(model.id())) {
                     copyIfDue(model, state);
                 }
@@ -136,6 +152,7 @@ public final class ModelCopies implements AutoCloseable {
     private void stopServing(String modelId) {
         states.remove(modelId);
         Optional.ofNullable(served.remove(modelId)).ifPresent(ServedCopy::close);
+        coordinator.onCopyChanged();
     }
 
     private void reconcileIfChanged(PoolState state) {
@@ -149,6 +166,7 @@ public final class ModelCopies implements AutoCloseable {
             return;
         }
         reconciled = published;
+        checked.keySet().retainAll(published.keySet());
         undecidedAtSize = -1;
         Stream.concat(served.keySet().stream(), states.keySet().stream())
                 .filter(id -> !published.containsKey(id))
@@ -226,6 +244,7 @@ public final class ModelCopies implements AutoCloseable {
             }
         }
         states.put(model.id(), state.build());
+        coordinator.onCopyChanged();
     }
 
     private ServedCopy copy(ModelRecord model, PoolState state, List<String> sources)
@@ -242,8 +261,8 @@ public final class ModelCopies implements AutoCloseable {
                 }
             }
             makeRoom(model);
-            markPublished(new StoredCopy(own), model, state);
         }
+        markPublished(new StoredCopy(own), model, state);
         return ServedCopy.download(
                 manifest,
                 own,

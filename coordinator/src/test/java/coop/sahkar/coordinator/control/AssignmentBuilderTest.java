@@ -67,15 +67,15 @@ class AssignmentBuilderTest {
                 new TreeMap<>(Map.of("tail", List.of(new HeldShard(SMALL.id(), new Span(0, 2)))));
         AssignmentBuilder leader =
                 assignments().prefetching(new PlannedPrefetches.Snapshot(planned, true));
-        assertThat(leader.of("tail").getShardsList())
-                .isEqualTo(assignments().of("tail").getShardsList());
-        assertThat(leader.of("tail").getPrefetches().getShards(0).getSourcesList())
+        assertThat(leader.of("tail", _ -> false).getShardsList())
+                .isEqualTo(assignments().of("tail", _ -> false).getShardsList());
+        assertThat(leader.of("tail", _ -> false).getPrefetches().getShards(0).getSourcesList())
                 .containsExactly("http://h/small", "sahkar://relay/far");
-        assertThat(leader.of("head").hasPrefetches()).as("an empty list").isTrue();
+        assertThat(leader.of("head", _ -> false).hasPrefetches()).as("an empty list").isTrue();
 
         AssignmentBuilder follower =
                 assignments().prefetching(new PlannedPrefetches.Snapshot(planned, false));
-        assertThat(follower.of("tail").hasPrefetches()).isFalse();
+        assertThat(follower.of("tail", _ -> false).hasPrefetches()).isFalse();
         assertThat(follower.hasRelayedSource("tail", "far")).isTrue();
         assertThat(follower.needsModel("tail", SMALL.id())).isTrue();
         assertThat(follower.needsModel("head", SMALL.id())).isFalse();

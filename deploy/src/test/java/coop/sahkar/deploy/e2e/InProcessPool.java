@@ -4,9 +4,11 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.copies.ModelCopies;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
@@ -21,6 +23,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.UnaryOperator;
 
 /**
  * Coordinators, gateways and workers in the test's JVM, with real sockets and real llama.cpp. All
@@ -58,6 +61,7 @@ final class InProcessPool extends Pool {
     }
 
     private long workerMemoryBytes = WORKER_MEMORY_BYTES;
+    private UnaryOperator<WorkerOptions.Builder> workerOptions = UnaryOperator.identity();
 
     private InProcessPool(Path scratch, Member first, ManualTime time) {
         super(scratch, LOOPBACK, first.gateway().port());
@@ -89,6 +93,21 @@ final class InProcessPool extends Pool {
     /** Sets the memory that workers lend from now on. */
     void lend(long bytes) {
         workerMemoryBytes = bytes;
+    }
+
+    /** Changes the options of the workers that start from now on. */
+    void configureWorkers(UnaryOperator<WorkerOptions.Builder> change) {
+        workerOptions = change;
+    }
+
+    /** Makes the first coordinator keep copies of published files, until the result is closed. */
+    ModelCopies keepCopies() {
+        return new ModelCopies(
+                members.getFirst().coordinator(),
+                scratch().resolve(StoredCopy.PARENT),
+                Long.MAX_VALUE,
+                List::of,
+                address());
     }
 
     /** The workers, in the order in which they started. */
@@ -145,7 +164,8 @@ final class InProcessPool extends Pool {
     private WorkerNode startWorker(String id, List<HiddenCodec> codecs) throws WorkerException {
         Path data = scratch().resolve(id).resolve("worker");
         WorkerOptions options =
-                WorkerOptions.builder(data, gateways(), Machine.read())
+                workerOptions
+                        .apply(WorkerOptions.builder(data, gateways(), Machine.read()))
                         .name(id)
                         .address(LOOPBACK, 0, LOOPBACK)
                         .home(Distribution.folder())

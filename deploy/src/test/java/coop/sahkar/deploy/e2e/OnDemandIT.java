@@ -4,21 +4,37 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.sun.net.httpserver.HttpServer;
+import coop.sahkar.coordinator.copies.ModelCopies;
 import coop.sahkar.coordinator.gateway.alerts.AlertLoop;
 import coop.sahkar.coordinator.gateway.alerts.Webhook;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.capacity.Outages;
+import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.store.ModelsClient;
+import coop.sahkar.model.store.publish.Publication;
+import coop.sahkar.model.store.publish.PublishOptions;
+import coop.sahkar.model.store.publish.Publisher;
+import coop.sahkar.model.store.publish.StoredCopy;
+import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.agent.config.WorkerOptions;
+import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -36,6 +52,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
@@ -47,6 +64,11 @@ class OnDemandIT {
     @TempDir private Path scratch = Path.of("");
 
     private InProcessPool pool(String... names) throws Exception {
+        return pool(UnaryOperator.identity(), names);
+    }
+
+    private InProcessPool pool(UnaryOperator<WorkerOptions.Builder> worker, String... names)
+            throws Exception {
         InProcessPool pool = InProcessPool.start(scratch, Instant.now());
         pool.run(
                 "policy",
@@ -55,6 +77,7 @@ class OnDemandIT {
                 "pool.min_kv_positions=2048",
                 "pool.audit_interval_millis=0");
         pool.lend(ONE_MODEL_BYTES);
+        pool.configureWorkers(worker);
         pool.startWorkers(1, List.of());
         for (String name : names) {
             pool.run("publish", Distribution.bundledModel().toString(), "--name", name);
@@ -253,6 +276,198 @@ class OnDemandIT {
                 assertThat(one.get()).isTrue();
             }
             assertThat(answered).hasSize(2);
+        }
+    }
+
+    private Path edited(Path model, float value) throws IOException {
+        return EditedModel.write(
+                model,
+                Files.createTempDirectory(scratch, "edited").resolve("model.gguf"),
+                "output_norm.weight",
+                data -> data.putFloat(0, value));
+    }
+
+    private static ModelRecord named(InProcessPool pool, String name) {
+        return pool.coordinators().getFirst().pool().state().modelsNamed(name).getFirst();
+    }
+
+    /** Returns the id of the model that answers a request for the name. */
+    private static String answering(Pool pool, String name) throws Exception {
+        return json(new Http(pool.address()).post("/v1/chat/completions", chat(name, "")))
+                .get("model")
+                .asString();
+    }
+
+    private static ModelCoverage coverage(Pool pool, String id) {
+        return pool.status().getModelsList().stream()
+                .filter(model -> model.getModelId().equals(id))
+                .findFirst()
+                .orElseThrow();
+    }
+
+    private static Publication startReplacing(Pool pool, Path file, String name) throws Exception {
+        return Publisher.publish(
+                file,
+                PublishOptions.local(List.of(pool.address()), TestDefaults.TIME)
+                        .withName(name)
+                        .withReplace(true),
+                ProgressListener.NONE);
+    }
+
+    @Test
+    void aReplacementThatFailsToLoadGivesTheMemoryBack() throws Exception {
+        Path broken = scratch.resolve("broken.gguf");
+        Files.writeString(
+                broken,
+                Files.readString(Distribution.bundledModel(), StandardCharsets.ISO_8859_1)
+                        .replace("blk.1.ffn_up.", "blk.1.ffn_xx."),
+                StandardCharsets.ISO_8859_1);
+        try (InProcessPool pool = pool("one")) {
+            pool.run("models", "pin", "one");
+            String before = answering(pool, "one");
+            String out = pool.fails("publish", broken.toString(), "--name", "one", "--replace");
+            assertThat(out)
+                    .contains("the previous one keeps the name", "ffn_up", "publish it again");
+            assertThat(answering(pool, "one")).isEqualTo(before);
+            pool.run(
+                    "publish",
+                    edited(Distribution.bundledModel(), 1.5f).toString(),
+                    "--name",
+                    "one",
+                    "--replace");
+            assertThat(answering(pool, "one")).isNotEqualTo(before);
+        }
+    }
+
+    @Test
+    void aReplacementWhosePublisherStopsLeavesTheNameAnswering() throws Exception {
+        Path corrected = edited(Distribution.bundledModel(), 1.5f);
+        try (InProcessPool pool = pool("one")) {
+            String before = answering(pool, "one");
+            String id;
+            pool.time().pause(); // so that no worker is assigned it while the publisher runs
+            try (Publication publication = startReplacing(pool, corrected, "one")) {
+                id = publication.modelId();
+            }
+            pool.time().resume();
+            await().until(() ->
+                    coverage(pool, id)
+                            .getExplanation()
+                            .contains("the previous one keeps the name"));
+            assertThat(coverage(pool, id).getExplanation())
+                    .containsPattern("publish (it|the file) again");
+            assertThat(answering(pool, "one")).isEqualTo(before);
+            pool.run("publish", corrected.toString(), "--name", "one", "--replace");
+            assertThat(named(pool, "one").id()).isEqualTo(id);
+        }
+    }
+
+    @Test
+    void aReplacementKeepsTheSettingsOfTheModelAndOfItsDraft() throws Exception {
+        Path model = Distribution.bundledModel();
+        Path draft = model.resolveSibling("sahkar-tiny-draft-F16.gguf");
+        try (InProcessPool pool = InProcessPool.start(scratch, Instant.now())) {
+            pool.startWorkers(2, List.of());
+            String first =
+                    pool.run(
+                                    "publish",
+                                    model.toString(),
+                                    "--name",
+                                    "one",
+                                    "--chat-template",
+                                    "zephyr",
+                                    "--min-stages",
+                                    "2")
+                            .strip();
+            pool.run("publish", draft.toString(), "--name", "small");
+            pool.run("models", "draft", "one", "small");
+            pool.run("models", "context", "one", "300");
+            pool.run("policy", "set", "aliases.default=" + first);
+            String corrected = edited(model, 1.5f).toString();
+            assertThat(pool.fails("publish", corrected, "--name", "one", "--replace"))
+                    .contains("sahkar policy set aliases.default=one");
+            pool.run("policy", "set", "aliases.default=one");
+            assertThat(pool.fails("publish", corrected, "--name", "small", "--replace"))
+                    .contains("sahkar models draft one --none");
+
+            String second = pool.run("publish", corrected, "--name", "one", "--replace").strip();
+            String secondDraft =
+                    pool.run(
+                                    "publish",
+                                    edited(draft, 1.5f).toString(),
+                                    "--name",
+                                    "small",
+                                    "--replace")
+                            .strip();
+            ModelsClient models =
+                    new ModelsClient(pool.gateways(), Transport.OPEN, TestDefaults.TIME);
+            assertThat(models.manifest(second).chatTemplate())
+                    .isNotEmpty()
+                    .isEqualTo(models.manifest(first).chatTemplate());
+            assertThat(named(pool, "one"))
+                    .extracting(
+                            ModelRecord::id,
+                            ModelRecord::minStages,
+                            ModelRecord::contextTokens,
+                            ModelRecord::draftModelId)
+                    .containsExactly(second, 2, 300, secondDraft);
+
+            String third =
+                    pool.run(
+                                    "publish",
+                                    corrected,
+                                    "--name",
+                                    "one",
+                                    "--replace",
+                                    "--no-chat-template",
+                                    "--min-stages",
+                                    "0")
+                            .strip();
+            assertThat(models.manifest(third).chatTemplate()).isEmpty();
+            assertThat(named(pool, "one").minStages()).isZero();
+            assertThat(pool.run("publish", corrected, "--name", "one").strip()).isEqualTo(third);
+        }
+    }
+
+    @Test
+    void aDiskForOneModelServesTwoOfWhichTheCoordinatorHasCopies() throws Exception {
+        long diskBytes = Files.size(Distribution.bundledModel()) * 3 / 2;
+        try (InProcessPool pool = pool(worker -> worker.diskBytes(diskBytes), "one");
+                ModelCopies _ = pool.keepCopies()) {
+            await().until(() -> coverage(pool, named(pool, "one").id()).getCopy().getComplete());
+            pool.run("publish", Distribution.bundledModel().toString(), "--name", "two");
+            for (String name : List.of("one", "two", "one")) {
+                assertThat(answering(pool, name)).startsWith(name);
+            }
+        }
+    }
+
+    /** Flips a byte in the middle of a file, as a failing disk would: size and time stay. */
+    private static void damage(Path file) throws IOException {
+        FileTime modifiedAt = Files.getLastModifiedTime(file);
+        try (RandomAccessFile bytes = new RandomAccessFile(file.toFile(), "rw")) {
+            bytes.seek(bytes.length() / 2);
+            int value = bytes.read();
+            bytes.seek(bytes.length() / 2);
+            bytes.write(~value);
+        }
+        Files.setLastModifiedTime(file, modifiedAt);
+    }
+
+    @Test
+    void publishingAgainRepairsTheCoordinatorsCopy() throws Exception {
+        try (InProcessPool pool = pool("one");
+                ModelCopies _ = pool.keepCopies()) {
+            String id = named(pool, "one").id();
+            await().until(() -> coverage(pool, id).getCopy().getComplete());
+            Path folder = scratch.resolve(StoredCopy.PARENT).resolve(id);
+            Path weights = folder.resolve(id).resolve("weights.bin");
+            byte[] intact = Files.readAllBytes(weights);
+            damage(weights);
+            damage(folder.resolve("manifest.pb"));
+            pool.run("publish", Distribution.bundledModel().toString(), "--name", "one");
+            assertThat(weights).hasBinaryContent(intact);
+            assertThat(new StoredCopy(folder).manifest().id()).isEqualTo(id);
         }
     }
 

@@ -103,8 +103,9 @@ public record StoredCopy(Path folder) {
     /** Removes the mark, and saves the encoded manifest, which older releases did not. */
     public void markPublished(byte[] manifest) throws IOException {
         Files.deleteIfExists(Files.createDirectories(folder).resolve(UNPUBLISHED));
-        if (!Files.exists(folder.resolve(MANIFEST))) {
-            AtomicFiles.write(folder.resolve(MANIFEST), manifest);
+        Path file = folder.resolve(MANIFEST);
+        if (!Files.exists(file) || !Arrays.equals(Files.readAllBytes(file), manifest)) {
+            AtomicFiles.write(file, manifest);
         }
     }
 
