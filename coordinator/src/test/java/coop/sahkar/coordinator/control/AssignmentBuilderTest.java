@@ -142,7 +142,7 @@ class AssignmentBuilderTest {
     }
 
     private List<Span> lastCopies(String worker) {
-        return assignments().of(worker).getLastCopiesList().stream()
+        return assignments().of(worker, _ -> false).getLastCopiesList().stream()
                 .map(copy -> Wire.fromWire(copy.getSpan()))
                 .toList();
     }
@@ -211,7 +211,7 @@ class AssignmentBuilderTest {
     }
 
     private AssignedShard assigned(String worker) {
-        return assignments().of(worker).getShards(0);
+        return assignments().of(worker, _ -> false).getShards(0);
     }
 
     private void apply(Command command) {
