@@ -86,6 +86,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private final Predicate<String> placeable;
     private final ReachabilityProber prober;
     private final Time time;
+
+    /** Confined to the sender's thread. */
+    private final Republications republications = new Republications();
+
     private final ExecutorService registrations = Executors.newVirtualThreadPerTaskExecutor();
     private final ScheduledExecutorService sender;
     private final AtomicBoolean sendPending = new AtomicBoolean();
@@ -441,6 +445,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         LatencyProbePlan plan =
                 new LatencyProbePlan(state, presence, latencies, liveness.clockMillis());
         long measureRound = currentRound();
+        Map<String, Long> republished = republications.observe(state, unixMillis());
         SortedSet<Long> revoked = new TreeSet<>(state.members().revoked().keySet());
 
         AssignmentBuilder assignments =
@@ -461,7 +466,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             if (connection.enforceRevocations(revoked)) {
                 continue;
             }
-            Assignment assignment = assignments.of(id, sources::hasCopy);
+            Assignment assignment =
+                    assignments.of(id, sources::hasCopy).toBuilder()
+                            .putAllRepublishedAtMillis(republished)
+                            .build();
             WorkerPresence worker = presence.get(id);
             boolean leaving = worker != null && worker.state() == State.LEAVING;
             connection.sendAssignment(

@@ -113,11 +113,8 @@ public final class ModelCopies implements AutoCloseable {
                                 : states.getOrDefault(modelId, ModelCopy.getDefaultInstance()));
     }
 
-    /** Each publication stores a new list of sources, even an equal one; no other change does. */
-    @SuppressWarnings("ReferenceEquality")
     private boolean isRepublished(ModelRecord model) {
-        ModelRecord last = checked.get(model.id());
-        return last != null && last.sources() != model.sources();
+        return model.isRepublishedSince(checked.getOrDefault(model.id(), model));
     }
 
     private Map<String, ModelRecord> models() {

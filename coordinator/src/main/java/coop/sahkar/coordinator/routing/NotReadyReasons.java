@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Explains why some layers of a model are not served, by naming the workers it waits for. Pure. */
 final class NotReadyReasons {
@@ -53,7 +54,9 @@ final class NotReadyReasons {
             }
         }
         for (WorkerPresence worker : holders) {
-            for (ShardStatus shard : worker.shards()) {
+            for (ShardStatus shard :
+                    Stream.concat(worker.shards().stream(), worker.prefetches().stream())
+                            .toList()) {
                 if (shard.modelId().equals(model.id()) && !shard.serving()) {
                     reasons.add(describeShard(worker.workerId(), shard));
                 }

@@ -147,6 +147,16 @@ public record ModelRecord(
                 usage);
     }
 
+    /**
+     * True if the model has been published again since an earlier state of it. Each publication
+     * stores a new list of sources, even an equal one. Of other changes, only installing a snapshot
+     * does.
+     */
+    @SuppressWarnings("ReferenceEquality")
+    public boolean isRepublishedSince(ModelRecord earlier) {
+        return sources != earlier.sources;
+    }
+
     public ModelRecord withPinned(boolean newPinned) {
         return with(newPinned, phase, usage);
     }

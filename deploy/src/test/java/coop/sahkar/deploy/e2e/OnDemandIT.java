@@ -38,6 +38,7 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -455,7 +456,7 @@ class OnDemandIT {
     }
 
     @Test
-    void publishingAgainRepairsTheCoordinatorsCopy() throws Exception {
+    void publishingAgainRepairsTheCopiesOfCoordinatorAndWorker() throws Exception {
         try (InProcessPool pool = pool("one");
                 ModelCopies _ = pool.keepCopies()) {
             String id = named(pool, "one").id();
@@ -463,11 +464,21 @@ class OnDemandIT {
             Path folder = scratch.resolve(StoredCopy.PARENT).resolve(id);
             Path weights = folder.resolve(id).resolve("weights.bin");
             byte[] intact = Files.readAllBytes(weights);
+            Path shard =
+                    scratch.resolve("worker-1/worker/shards")
+                            .resolve(id)
+                            .resolve("blocks-0-6.gguf");
+            byte[] intactShard = Files.readAllBytes(shard);
+            damage(shard);
             damage(weights);
             damage(folder.resolve("manifest.pb"));
             pool.run("publish", Distribution.bundledModel().toString(), "--name", "one");
             assertThat(weights).hasBinaryContent(intact);
             assertThat(new StoredCopy(folder).manifest().id()).isEqualTo(id);
+            await().ignoreExceptions()
+                    .until(() -> Arrays.equals(Files.readAllBytes(shard), intactShard));
+            await().until(() -> "ready".equals(states(pool).get("one")));
+            assertThat(answering(pool, "one")).startsWith("one");
         }
     }
 

@@ -548,6 +548,7 @@ public final class WorkerNode implements AutoCloseable {
                 if (desired.generation() >= host.generation()) {
                     cache.allowDisk(assignment.getCacheOnDisk());
                 }
+                host.verify(assignment.getRepublishedAtMillisMap());
                 host.assign(desired);
                 host.prefetch(coordinator, AssignmentAdapter.prefetches(assignment));
             } catch (IllegalArgumentException e) {

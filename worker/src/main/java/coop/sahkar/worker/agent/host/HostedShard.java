@@ -57,6 +57,9 @@ final class HostedShard {
 
     volatile long bytesTotal;
 
+    /** Set when its model is published again, until its files have been found intact. */
+    volatile boolean awaitsScrub;
+
     HostedShard(ShardStateMachine.Instance instance) {
         this.instance = instance;
         this.spec = instance.spec();
@@ -79,7 +82,7 @@ final class HostedShard {
         return new ShardStatus(
                 key(),
                 current,
-                bytesDone,
+                awaitsScrub && current == ShardPhase.SERVING ? 0 : bytesDone,
                 bytesTotal,
                 failure,
                 stats(),

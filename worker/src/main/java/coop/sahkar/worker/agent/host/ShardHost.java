@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.model.store.disk.StoredFile;
+import coop.sahkar.model.store.disk.StoredKey;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -83,6 +84,9 @@ public final class ShardHost implements AutoCloseable {
     private boolean leaving;
     private volatile boolean scrubbing;
 
+    /** By model id, the newest publication for which the files were verified. */
+    private final Map<String, Long> verifiedPublications = new TreeMap<>();
+
     /** Creates a host; call {@link #start} to run it. */
     public ShardHost(
             HostOptions options,
@@ -140,6 +144,34 @@ public final class ShardHost implements AutoCloseable {
         });
     }
 
+    /**
+     * Verifies the files of models that were published again: loaded shards now, others at their
+     * next load.
+     *
+     * @param republishedAtMillis by model id
+     */
+    public void verify(Map<String, Long> republishedAtMillis) {
+        post(() -> republishedAtMillis.forEach(this::verify));
+    }
+
+    private void verify(String modelId, long republishedAtMillis) {
+        List<ShardKey> stored =
+                fetcher.files().shards().stream()
+                        .filter(key -> key.modelId().equals(modelId))
+                        .toList();
+        if (stored.isEmpty()
+                || republishedAtMillis <= verifiedPublications.getOrDefault(modelId, 0L)) {
+            return;
+        }
+        verifiedPublications.put(modelId, republishedAtMillis);
+        stored.forEach(key -> fetcher.files().distrust(StoredKey.shard(modelId, key.span())));
+        fetcher.files().distrust(StoredKey.projector(modelId));
+        fetcher.files().distrust(StoredKey.keyValues(modelId));
+        hosted.values().stream()
+                .filter(shard -> stored.contains(shard.key()))
+                .forEach(shard -> shard.awaitsScrub = true);
+    }
+
     /** Returns the progress of every prefetch. */
     public List<ShardStatus> prefetches() {
         return prefetcher.status();
@@ -182,6 +214,10 @@ public final class ShardHost implements AutoCloseable {
                                 .map(shard -> shard.instance)
                                 .toList();
                 handle(new ShardStateMachine.Tick(idle));
+            }
+            if (snapshot.stream()
+                    .anyMatch(shard -> shard.awaitsScrub && shard.phase == ShardPhase.SERVING)) {
+                startScrub();
             }
             if (drafts.isRetryDue() || prefetcher.isDue()) {
                 handle(new ShardStateMachine.Reconcile());
@@ -254,10 +290,13 @@ public final class ShardHost implements AutoCloseable {
     private void scrub(HostedShard shard) {
         Duration maxAge = isGenerating() ? BUSY_SCRUB_INTERVAL : SCRUB_INTERVAL;
         try {
-            if (!fetcher.scrub(shard, maxAge)) {
+            boolean requested = shard.awaitsScrub;
+            if (!fetcher.scrub(shard, requested ? Duration.ZERO : maxAge)) {
                 postFailure(
                         shard,
                         "its file was damaged on the disk and is being repaired; check the disk if this recurs");
+            } else if (requested) {
+                shard.awaitsScrub = false;
             }
         } catch (CancellationException e) {
             LOG.debug("verifying {} was cancelled", shard.key().description());

@@ -24,7 +24,7 @@ import java.util.function.Consumer;
 final class ModelReadiness {
     private static final int POLL_MILLIS = 250;
 
-    /** Coordinators assign replicas within this time after a model is first served. */
+    /** Within this time, replicas of a served model are assigned, and workers report new work. */
     private static final Duration REPLANNING = Duration.ofSeconds(3);
 
     private ModelReadiness() {}
@@ -85,6 +85,37 @@ final class ModelReadiness {
 
     private static boolean isAboutToTakeName(ModelCoverage model, boolean replaces) {
         return replaces && model.getNameIsTaken();
+    }
+
+    /** Waits while workers verify their loaded shards of a model that was published again. */
+    static void awaitVerified(
+            List<CoordinatorAddress> coordinators,
+            Transport transport,
+            String modelId,
+            Consumer<String> note)
+            throws InterruptedException {
+        long pendingAtNanos = System.nanoTime();
+        note.accept(
+                "Workers are verifying their files of the model, and download damaged parts again ...");
+        while (System.nanoTime() - pendingAtNanos < REPLANNING.toNanos()) {
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+            PoolStatus status;
+            try {
+                status = PoolCalls.status(coordinators, transport);
+            } catch (CommandFailure unreachable) {
+                return; // the next wait reports that
+            }
+            if (status.getWorkersList().stream()
+                    .filter(WorkerStatus::getPresent)
+                    .flatMap(worker -> worker.getShardsList().stream())
+                    .anyMatch(shard ->
+                            shard.getModelId().equals(modelId)
+                                    && shard.getState() == ShardState.SHARD_STATE_SERVING
+                                    && shard.getBytesDone() == 0
+                                    && shard.getBytesTotal() > 0)) {
+                pendingAtNanos = System.nanoTime();
+            }
+        }
     }
 
     /**

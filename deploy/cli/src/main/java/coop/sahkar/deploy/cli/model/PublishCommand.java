@@ -59,7 +59,7 @@ import picocli.CommandLine.Parameters;
             "",
             "HF_TOKEN sets the hub access token for gated models; HF_ENDPOINT selects a mirror.",
             "Next steps: 'sahkar models' lists the model, and 'sahkar chat' chats with it.",
-            "Publishing the same file again updates its sources; --chat-template, --url and --min-stages keep their values unless given."
+            "Publishing the same file again updates its sources and repairs damaged copies; --chat-template, --url and --min-stages keep their values unless given."
         })
 public final class PublishCommand extends Subcommand {
 
@@ -223,6 +223,13 @@ public final class PublishCommand extends Subcommand {
             chatWarning(published).ifPresent(this::note);
             suggestDraftModel(published.modelId(), client, transport);
             if (serve || urls.isEmpty()) {
+                if (serve && published.alreadyPublished()) {
+                    ModelReadiness.awaitVerified(
+                            pool.addresses(),
+                            pool.publisherTransport(),
+                            published.modelId(),
+                            this::note);
+                }
                 lifetime.add(this::warnIfInterrupted);
                 awaitDownloads(
                         published.modelId(), serve, replace || origin.projector().isPresent());
