@@ -122,4 +122,21 @@ class PublicationRulesTest {
         assertThat(List.of("Tiny@a1", "a1a1", "Tin", "", "...", "Other@a1a1a1a1a1"))
                 .allSatisfy(text -> assertThat(named(text)).as(text).isEmpty());
     }
+
+    @Test
+    void aReplacementIsLoadedWithTheContextThatItInheritsOrIsRefused() {
+        publish(FIRST, Naming.UNIQUE);
+        apply(new SetContextLength(FIRST.id(), 300));
+        ModelManifest shorter =
+                ManifestReader.read(
+                        Fixtures.manifest("Tiny", 2).toBuilder()
+                                .setContextLength(200)
+                                .build()
+                                .toByteArray());
+        assertThat(Inheritance.check(state, record(FIRST), shorter).orElseThrow())
+                .contains("'sahkar models context Tiny 200'");
+        assertThat(Inheritance.check(state, record(FIRST), SECOND)).isEmpty();
+        publish(SECOND, Naming.REPLACE);
+        assertThat(state.contextLength(record(SECOND))).isEqualTo(300);
+    }
 }
