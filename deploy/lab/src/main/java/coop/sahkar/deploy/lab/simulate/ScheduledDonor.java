@@ -37,7 +37,7 @@ final class ScheduledDonor {
     private static final long MINUTE = 60 * SECOND;
     private static final double SECONDS_PER_WEEK = 7 * 24 * 3_600;
 
-    /** How long a worker lets sessions finish, on an unassigned shard or before it exits. */
+    /** How long a worker drains before it exits, and an unassigned shard that computes nothing. */
     private static final long DRAIN_MILLIS = WorkerDrain.DEFAULT_TIMEOUT_SECONDS * SECOND;
 
     private static final Backoff RETRY = new Backoff(2 * SECOND, MINUTE);
@@ -134,6 +134,11 @@ final class ScheduledDonor {
             return;
         }
         handle(new ShardStateMachine.Assigned(assignment()));
+        for (Shard shard : inPhase(ShardPhase.DRAINING)) {
+            if (week.chatsOn(shard).anyMatch(WeekChat::isRunning)) {
+                handle(new ShardStateMachine.Computed(shard.instance));
+            }
+        }
         handle(
                 new ShardStateMachine.Tick(
                         shards.values().stream()
