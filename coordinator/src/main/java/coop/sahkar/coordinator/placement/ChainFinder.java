@@ -3,268 +3,367 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Consumer;
+import java.util.function.ToDoubleFunction;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds a chain (one complete copy) for an unplaced model: the fewest stages that fit, but at least
- * the requested number, then the fastest. With few workers it tries several plausible selections
- * and orders, among them the shortest ring, and computes the exact split for each. With many it
- * splits the model evenly, as coarsely as still lets most of the pool's speed be used, so that
- * spans are interchangeable and small workers can contribute.
+ * Searches for the cheapest chain over a range of layers. A candidate is an order of workers, which
+ * {@link LayerSplitter} splits exactly. The search starts from the most efficient workers of each
+ * region, from the largest ones and from the shards on disks, and then climbs: it drops, replaces,
+ * inserts and reorders workers while that lowers the cost. Deterministic and bounded.
  */
 final class ChainFinder {
-    /** With up to this many workers, the split is fitted to each worker. */
-    static final int MAX_FITTED_WORKERS = 16;
+    /** Of a large pool, this many of the fastest workers are considered, and the largest. */
+    private static final int MAX_FASTEST = 128;
 
-    /** The share of the pool's speed that an even split must be able to use. */
-    private static final double MIN_USABLE_SPEED_SHARE = 0.85;
+    private static final int MAX_REGIONS = 8;
 
-    private static final long NANOS_PER_MICRO = 1_000;
+    /** Workers are in different regions if a hop between them takes longer. */
+    private static final double REGION_NANOS = 25e6;
 
-    private final ModelAllocation model;
+    /** The starting orders that are improved, and the orders that each climb may try. */
+    private static final int MAX_CLIMBS = 3;
+
+    private static final int MAX_ORDERS_PER_CLIMB = 600;
+
+    /** The workers that a climb may bring in. */
+    private static final int MAX_OUTSIDERS = 8;
+
+    private final StageCosts costs;
+    private final LayerSplitter splitter;
+    private final int minStages;
+    private final int maxStages;
     private final List<WorkerAllocation> workers;
-    private final Cuts cuts;
-    private final int kvCells;
-    private final Distances distances;
+    private final Map<List<WorkerAllocation>, LayerSplitter.Split> tried = new LinkedHashMap<>();
 
-    /** Element n is the total speed of those among the first n workers that can load the model. */
-    private final double[] speedPrefixSums;
+    /** By worker, the time of each span that fits it, by its length less one. */
+    private final Map<WorkerAllocation, double[]> times = new LinkedHashMap<>();
+
+    private final List<Start> starts = new ArrayList<>();
+
+    /** A starting order, and the workers to bring in, best first. */
+    private record Start(LayerSplitter.Split split, List<WorkerAllocation> ranking) {}
 
     /**
-     * Creates a finder for one model.
+     * Creates a finder for one search.
      *
-     * @param workers the candidate workers, most free memory first
+     * @param workers those that can load the model, sorted by id
      */
-    ChainFinder(
-            ModelAllocation model,
-            List<WorkerAllocation> workers,
-            int kvCells,
-            Distances distances) {
-        this.distances = distances;
-        this.model = model;
+    ChainFinder(StageCosts costs, Span range, List<WorkerAllocation> workers, int minStages) {
+        this.costs = costs;
+        this.splitter = new LayerSplitter(costs, range);
         this.workers = workers;
-        this.cuts = model.spec().cuts();
-        this.kvCells = kvCells;
-        this.speedPrefixSums = new double[workers.size() + 1];
-        for (int i = 0; i < workers.size(); i++) {
-            WorkerAllocation worker = workers.get(i);
-            speedPrefixSums[i + 1] =
-                    speedPrefixSums[i]
-                            + (worker.canLoad(model.spec()) ? worker.bytesPerSecond() : 0);
+        this.minStages = minStages;
+        this.maxStages = Math.min(splitter.units(), Limits.MAX_STAGES);
+    }
+
+    /** Returns the best chain found, or empty if the layers do not fit. */
+    Optional<Chain> find() {
+        List<WorkerAllocation> largest =
+                sorted(workers, worker -> -costs.of(worker).roomBytes()).stream()
+                        .limit(maxStages + MAX_OUTSIDERS)
+                        .toList();
+        if (workers.size() < minStages || !mayFit(largest)) {
+            return Optional.empty();
         }
+        Set<WorkerAllocation> shortlist = new LinkedHashSet<>(largest);
+        long unitBytes =
+                costs.model().costs().memoryBytes(splitter.span(0, 1), costs.kvCells()) / 2;
+        sorted(workers, worker -> -worker.bytesPerSecond()).stream()
+                .filter(worker -> costs.of(worker).roomBytes() >= unitBytes)
+                .limit(MAX_FASTEST)
+                .forEach(shortlist::add);
+        List<WorkerAllocation> efficient = sorted(shortlist, worker -> nanosPerUnit(worker, 0));
+        startFromDisks(efficient);
+        start(efficient);
+        List<WorkerAllocation> centers = new ArrayList<>();
+        for (WorkerAllocation center : efficient) {
+            if (centers.size() < MAX_REGIONS
+                    && centers.stream()
+                            .allMatch(other -> costs.hopNanos(other, center) > REGION_NANOS)) {
+                centers.add(center);
+                List<WorkerAllocation> ranking =
+                        sorted(
+                                shortlist,
+                                worker -> nanosPerUnit(worker, costs.hopNanos(center, worker)));
+                start(ranking);
+                start(
+                        ranking.stream()
+                                .sorted(
+                                        Comparator.comparing(worker ->
+                                                costs.hopNanos(center, worker) > REGION_NANOS))
+                                .toList());
+            }
+        }
+        start(largest);
+        starts.sort(
+                Comparator.comparingInt((Start start) -> start.split().missingUnits())
+                        .thenComparingLong(start ->
+                                start.split().chain() == null
+                                        ? 0
+                                        : Math.round(start.split().chain().cost())));
+        return starts.stream()
+                .limit(MAX_CLIMBS)
+                .map(start -> climb(start, largest))
+                .reduce((best, next) -> next.isBetterThan(best) ? next : best)
+                .map(LayerSplitter.Split::chain);
     }
 
-    /** Returns the minimum number of stages, given the number of eligible workers. */
-    static int minStages(PlanModel model, int workerCount) {
-        int requested = Math.max(1, model.minStages());
-        return Math.max(1, Math.min(requested, Math.min(workerCount, model.cuts().units())));
+    private static List<WorkerAllocation> sorted(
+            Collection<WorkerAllocation> some, ToDoubleFunction<WorkerAllocation> key) {
+        record Keyed(WorkerAllocation worker, double key) {}
+        return some.stream()
+                .map(worker -> new Keyed(worker, key.applyAsDouble(worker)))
+                .sorted(
+                        Comparator.comparingDouble(Keyed::key)
+                                .thenComparingInt(keyed -> keyed.worker().index()))
+                .map(Keyed::worker)
+                .toList();
     }
 
-    /** Returns the best chain, or empty if the model does not fit. */
-    Optional<Chain> find(int minStages) {
-        return workers.size() <= MAX_FITTED_WORKERS ? findFitted(minStages) : findEven(minStages);
+    /** A quick test that spares most searches which must fail. */
+    private boolean mayFit(List<WorkerAllocation> largest) {
+        long room =
+                largest.stream()
+                        .mapToLong(worker -> Math.max(0, costs.of(worker).roomBytes()))
+                        .sum();
+        Span range = splitter.span(0, splitter.units());
+        ModelFootprint footprint = costs.model().spec().footprint();
+        return room
+                        >= footprint.blockBytes().sum(range)
+                                + footprint.cacheBytes(range, costs.kvCells(), KvMode.Q8)
+                || !workers.stream().allMatch(WorkerAllocation::isReporting);
     }
 
-    private Optional<Chain> findFitted(int minStages) {
-        int maxStages = Math.min(workers.size(), cuts.units());
-        for (int stages = minStages; stages <= maxStages; stages++) {
-            Chain best = null;
-            long bestNanos = Long.MAX_VALUE;
-            for (List<WorkerAllocation> order : candidateOrders(stages)) {
-                Chain chain = new LayerSplitter(model, order, kvCells).split();
-                long nanos =
-                        chain == null
-                                ? Long.MAX_VALUE
-                                : stages * chain.slowestNanos(model)
-                                        + NANOS_PER_MICRO * ringMicros(order);
-                if (chain != null && nanos < bestNanos) {
-                    best = chain;
-                    bestNanos = nanos;
+    /** Measures spans that begin after the head, which needs more memory than other stages. */
+    private double[] times(WorkerAllocation worker) {
+        return times.computeIfAbsent(
+                worker,
+                _ -> {
+                    int from = Math.min(1, splitter.units() - 1);
+                    return IntStream.rangeClosed(from + 1, splitter.units())
+                            .mapToObj(to -> splitter.span(from, to))
+                            .takeWhile(costs.of(worker)::fits)
+                            .mapToDouble(span -> costs.of(worker).time(span).decode())
+                            .toArray();
+                });
+    }
+
+    /** Returns the number of units with which a worker's time per unit, with its hop, is least. */
+    private int bestUnits(WorkerAllocation worker, double hopNanos) {
+        double[] nanos = times(worker);
+        int best = Math.min(1, nanos.length);
+        for (int units = 2; units <= nanos.length; units++) {
+            best =
+                    (nanos[units - 1] + hopNanos) / units <= (nanos[best - 1] + hopNanos) / best
+                            ? units
+                            : best;
+        }
+        return best;
+    }
+
+    private double nanosPerUnit(WorkerAllocation worker, double hopNanos) {
+        double hop = Math.max(hopNanos, costs.model().costs().hopNanos(0));
+        int units = bestUnits(worker, hop);
+        double shared = worker.shards().size() > worker.shardCount(costs.model()) ? 1 : 0;
+        return units == 0
+                ? Double.MAX_VALUE
+                : Math.rint((times(worker)[units - 1] + hop) / units) + shared;
+    }
+
+    /** Starts from the best of ever longer prefixes of a ranking. */
+    private void start(List<WorkerAllocation> ranking) {
+        LayerSplitter.Split best = null;
+        int room = 1;
+        int efficientUnits = 0;
+        int longest = Math.min(maxStages, ranking.size());
+        for (int count = 1; count <= longest; count++) {
+            WorkerAllocation worker = ranking.get(count - 1);
+            room += times(worker).length;
+            efficientUnits += bestUnits(worker, costs.model().costs().hopNanos(0));
+            if (count >= minStages && (room >= splitter.units() || count == longest)) {
+                LayerSplitter.Split split = split(shortRing(ranking.subList(0, count)));
+                best = best == null || split.isBetterThan(best) ? split : best;
+                if (best.chain() != null && efficientUnits >= splitter.units()) {
+                    break;
                 }
             }
-            if (best != null) {
-                return Optional.of(best);
-            }
         }
-        return Optional.empty();
+        addStart(best, ranking);
     }
 
-    private Set<List<WorkerAllocation>> candidateOrders(int stages) {
-        Comparator<WorkerAllocation> byId = Comparator.comparing(WorkerAllocation::id);
-        Comparator<WorkerAllocation> fastestFirst =
-                Comparator.comparingLong(l -> -l.bytesPerSecond());
-        Comparator<WorkerAllocation> mostFreeFirst = Comparator.comparingLong(l -> -l.freeBytes());
-        Set<List<WorkerAllocation>> candidateOrders = new LinkedHashSet<>();
-        for (Comparator<WorkerAllocation> choice :
-                List.of(
-                        fastestFirst.thenComparing(mostFreeFirst),
-                        mostFreeFirst.thenComparing(fastestFirst))) {
-            List<WorkerAllocation> chosen =
-                    workers.stream().sorted(choice.thenComparing(byId)).limit(stages).toList();
-            candidateOrders.add(chosen.stream().sorted(byId).toList());
-            candidateOrders.add(chosen);
-            candidateOrders.add(chosen.reversed());
-            if (model.requiresImageSupport()) {
-                workers.stream()
-                        .filter(WorkerAllocation::encodesImages)
-                        .min(choice.thenComparing(byId))
-                        .map(head ->
-                                Stream.concat(Stream.of(head), chosen.stream())
-                                        .distinct()
-                                        .limit(stages)
-                                        .toList())
-                        .ifPresent(candidateOrders::add);
-            }
-            List<WorkerAllocation> largestAtEnds = new ArrayList<>(chosen.subList(1, stages));
-            largestAtEnds.add(chosen.getFirst());
-            candidateOrders.add(List.copyOf(largestAtEnds));
-            List<WorkerAllocation> ring = shortRing(chosen);
-            for (int i = 0;
-                    i < stages
-                            && ringMicros(ring) < ringMicros(chosen.stream().sorted(byId).toList());
-                    i++) {
-                Collections.rotate(ring, 1);
-                candidateOrders.add(List.copyOf(ring));
-            }
+    private void addStart(LayerSplitter.@Nullable Split split, List<WorkerAllocation> ranking) {
+        if (split != null
+                && starts.stream()
+                        .noneMatch(start -> start.split().order().equals(split.order()))) {
+            starts.add(new Start(split, ranking));
         }
-        return candidateOrders;
     }
 
-    /** Reverses parts of an order for as long as that shortens the ring (2-opt). */
+    /**
+     * Starts from the workers that have the layers, with others inserted where layers are missing.
+     */
+    private void startFromDisks(List<WorkerAllocation> efficient) {
+        ModelAllocation model = costs.model();
+        Span range = splitter.span(0, splitter.units());
+        List<Chain.Stage> stored = new ArrayList<>();
+        for (WorkerAllocation worker : workers) {
+            Set<Span> spans = new TreeSet<>(worker.storedSpans(model.id()));
+            worker.shards().stream()
+                    .filter(shard -> shard.model() == model)
+                    .forEach(shard -> spans.add(shard.span()));
+            spans.stream()
+                    .filter(model.spec().cuts()::allow)
+                    .forEach(span -> stored.add(new Chain.Stage(worker, span)));
+        }
+        if (stored.isEmpty() || range.length() < model.blockCount()) {
+            return;
+        }
+        List<WorkerAllocation> outsiders =
+                sorted(efficient, worker -> worker.shardOf(model) == null ? 0 : 1);
+        List<Chain.Stage> fitting =
+                stored.stream()
+                        .filter(stage -> costs.of(stage.worker()).fits(stage.span()))
+                        .toList();
+        for (List<Chain.Stage> shards :
+                fitting.size() < stored.size() ? List.of(fitting, stored) : List.of(stored)) {
+            List<WorkerAllocation> order = fillGaps(new StoredChains(costs, shards).withGaps());
+            for (int i = 0; order.size() < minStages && i < outsiders.size(); i++) {
+                if (!order.contains(outsiders.get(i))) {
+                    order.add(outsiders.get(i));
+                }
+            }
+            if (!order.isEmpty() && order.size() >= minStages && order.size() <= maxStages) {
+                addStart(split(order), efficient);
+            }
+        }
+    }
+
+    /** Returns the workers of some stages, and for each gap those that take it most cheaply. */
+    private List<WorkerAllocation> fillGaps(List<Chain.Stage> stages) {
+        Cuts cuts = costs.model().spec().cuts();
+        List<WorkerAllocation> order = new ArrayList<>();
+        List<WorkerAllocation> unused = new ArrayList<>(workers);
+        stages.forEach(stage -> unused.remove(stage.worker()));
+        int unit = 0;
+        for (int i = 0; i <= stages.size(); i++) {
+            int end = i < stages.size() ? cuts.unitOf(stages.get(i).span().first()) : cuts.units();
+            for (int to = end; unit < to && order.size() < maxStages; to = unit + (to - unit) / 2) {
+                Span span = cuts.span(unit, to);
+                Optional<WorkerAllocation> filler =
+                        unused.stream()
+                                .filter(worker -> costs.of(worker).fits(span))
+                                .min(
+                                        Comparator.comparingDouble(worker ->
+                                                costs.of(worker).price(span).cost()
+                                                        + (order.isEmpty()
+                                                                ? 0
+                                                                : costs.hopNanos(
+                                                                        order.getLast(), worker))));
+                if (filler.isPresent()) {
+                    unused.remove(filler.get());
+                    order.add(filler.get());
+                    unit = to;
+                    to = 2 * end - unit; // The next attempt is the rest of the gap.
+                }
+            }
+            if (i < stages.size()) {
+                order.add(stages.get(i).worker());
+                unit = cuts.unitOf(stages.get(i).span().end());
+            }
+        }
+        return order;
+    }
+
+    /** Orders workers by going to the nearest one each time, and by id among equals. */
     private List<WorkerAllocation> shortRing(List<WorkerAllocation> chosen) {
-        List<WorkerAllocation> ring = new ArrayList<>(chosen);
-        long shortest = ringMicros(ring);
-        for (long before = Long.MAX_VALUE; shortest < before; ) {
-            before = shortest;
-            for (int first = 0; first < ring.size(); first++) {
-                for (int end = first + 2; end <= ring.size(); end++) {
-                    Collections.reverse(ring.subList(first, end));
-                    if (ringMicros(ring) < shortest) {
-                        shortest = ringMicros(ring);
-                    } else {
-                        Collections.reverse(ring.subList(first, end));
-                    }
-                }
-            }
+        List<WorkerAllocation> left = new ArrayList<>(sorted(chosen, _ -> 0));
+        List<WorkerAllocation> ring = new ArrayList<>(List.of(left.removeFirst()));
+        while (!left.isEmpty()) {
+            WorkerAllocation nearest =
+                    Collections.min(
+                            left,
+                            Comparator.comparingDouble(
+                                    next -> costs.hopNanos(ring.getLast(), next)));
+            left.remove(nearest);
+            ring.add(nearest);
         }
         return ring;
     }
 
-    /** The latency of all hops, including the one from the tail back to the head. */
-    private long ringMicros(List<WorkerAllocation> order) {
-        long micros = 0;
-        for (int i = 0; i < order.size() && order.size() > 1; i++) {
-            micros += distances.micros(order.get(i).id(), order.get((i + 1) % order.size()).id());
-        }
-        return micros;
+    private LayerSplitter.Split split(List<WorkerAllocation> order) {
+        return tried.computeIfAbsent(order, splitter::split);
     }
 
-    private Optional<Chain> findEven(int minStages) {
-        int maxStages = Math.min(Math.min(workers.size(), cuts.units()), Limits.MAX_STAGES);
-        double totalSpeed = usableSpeed(0);
-        Chain found = null;
-        for (int stages = minStages; stages <= maxStages; stages++) {
-            List<Span> spans = evenSplit(stages);
-            long largest = 0;
-            for (Span span : spans) {
-                largest = Math.max(largest, model.costs().memoryBytes(span, kvCells));
-            }
-            boolean enoughSpeed = usableSpeed(largest) >= MIN_USABLE_SPEED_SHARE * totalSpeed;
-            boolean fits = largest <= workers.getFirst().freeBytes();
-            if (fits && (enoughSpeed || found == null)) {
-                Chain chain = assignWorkers(spans);
-                found = chain == null ? found : chain;
-            }
-            if (enoughSpeed && found != null) {
-                break;
-            }
-        }
-        return Optional.ofNullable(found);
-    }
-
-    private double usableSpeed(long bytes) {
-        return speedPrefixSums[countWithFreeBytes(bytes)];
-    }
-
-    /**
-     * Counts the workers with at least this much free memory; they are a prefix of the sorted list.
-     */
-    private int countWithFreeBytes(long bytes) {
-        int fitting = 0;
-        int high = workers.size() + 1;
-        while (fitting + 1 < high) {
-            int middle = (fitting + high) / 2;
-            if (workers.get(middle - 1).freeBytes() >= bytes) {
-                fitting = middle;
-            } else {
-                high = middle;
-            }
-        }
-        return fitting;
-    }
-
-    /** Splits the model into spans of about equal compute time. */
-    private List<Span> evenSplit(int stages) {
-        List<Span> spans = new ArrayList<>();
-        WorkerAllocation typical = workers.getFirst();
-        long remainingNanos = model.costs().tokenNanos(new Span(0, cuts.blockCount()), typical);
-        int unit = 0;
-        for (int stage = 0; stage < stages; stage++) {
-            int stagesAfter = stages - 1 - stage;
-            long share = remainingNanos / (stagesAfter + 1);
-            int end = stagesAfter == 0 ? cuts.units() : unit + 1;
-            while (end < cuts.units() - stagesAfter
-                    && isLongerSpanCloser(unit, end, share, typical)) {
-                end++;
-            }
-            Span span = cuts.span(unit, end);
-            remainingNanos -= model.costs().tokenNanos(span, typical);
-            spans.add(span);
-            unit = end;
-        }
-        return spans;
-    }
-
-    private boolean isLongerSpanCloser(int unit, int end, long share, WorkerAllocation typical) {
-        long currentNanos = model.costs().tokenNanos(cuts.span(unit, end), typical);
-        long longerNanos = model.costs().tokenNanos(cuts.span(unit, end + 1), typical);
-        return Math.abs(longerNanos - share) < Math.abs(currentNanos - share);
-    }
-
-    /**
-     * Picks the smallest worker that fits each span, which keeps large workers free; null if a span
-     * has none.
-     */
-    private @Nullable Chain assignWorkers(List<Span> spans) {
-        WorkerAllocation[] chosen = new WorkerAllocation[spans.size()];
-        List<Integer> largestFirst = new ArrayList<>();
-        for (int i = 0; i < spans.size(); i++) {
-            largestFirst.add(i);
-        }
-        largestFirst.sort(
-                Comparator.comparingLong(i -> -model.costs().memoryBytes(spans.get(i), kvCells)));
-        Set<WorkerAllocation> used = new LinkedHashSet<>();
-        for (int i : largestFirst) {
-            int fitting = countWithFreeBytes(model.costs().memoryBytes(spans.get(i), kvCells));
-            for (int l = fitting - 1; l >= 0 && chosen[i] == null; l--) {
-                WorkerAllocation worker = workers.get(l);
-                if (!used.contains(worker) && model.canAssign(worker, spans.get(i), kvCells)) {
-                    chosen[i] = worker;
-                    used.add(worker);
+    private LayerSplitter.Split climb(Start start, List<WorkerAllocation> largest) {
+        LayerSplitter.Split best = start.split();
+        int limit = tried.size() + MAX_ORDERS_PER_CLIMB;
+        for (boolean improved = true; improved; ) {
+            List<WorkerAllocation> order = best.order();
+            List<WorkerAllocation> outsiders =
+                    Stream.concat(
+                                    start.ranking().stream()
+                                            .filter(worker -> !order.contains(worker))
+                                            .limit(MAX_OUTSIDERS - 2),
+                                    largest.stream().filter(worker -> !order.contains(worker)))
+                            .distinct()
+                            .limit(MAX_OUTSIDERS)
+                            .toList();
+            improved = false;
+            for (List<WorkerAllocation> neighbor : neighbors(order, outsiders)) {
+                if (tried.size() < limit && split(neighbor).isBetterThan(best)) {
+                    best = split(neighbor);
+                    improved = true;
                 }
             }
-            if (chosen[i] == null) {
-                return null;
-            }
         }
-        return new Chain(List.of(chosen), spans, kvCells);
+        return best;
+    }
+
+    private List<List<WorkerAllocation>> neighbors(
+            List<WorkerAllocation> order, List<WorkerAllocation> outsiders) {
+        List<List<WorkerAllocation>> all = new ArrayList<>();
+        Consumer<Consumer<List<WorkerAllocation>>> add =
+                change -> {
+                    List<WorkerAllocation> changed = new ArrayList<>(order);
+                    change.accept(changed);
+                    if (changed.size() >= minStages && changed.size() <= maxStages) {
+                        all.add(changed);
+                    }
+                };
+        int size = order.size();
+        IntStream.range(0, size).forEach(i -> add.accept(list -> list.remove(i)));
+        for (WorkerAllocation outsider : outsiders) {
+            IntStream.range(0, size).forEach(i -> add.accept(list -> list.set(i, outsider)));
+            IntStream.rangeClosed(0, size)
+                    .forEach(i -> add.accept(list -> list.add(size - i, outsider)));
+        }
+        IntStream.range(1, size).forEach(i -> add.accept(list -> Collections.rotate(list, i)));
+        IntStream.range(0, size)
+                .forEach(i ->
+                        IntStream.rangeClosed(i + 2, size)
+                                .forEach(end -> {
+                                    add.accept(list -> Collections.reverse(list.subList(i, end)));
+                                    add.accept(list -> Collections.rotate(list.subList(i, end), 1));
+                                    add.accept(
+                                            list -> Collections.rotate(list.subList(i, end), -1));
+                                }));
+        return all;
     }
 }

@@ -86,6 +86,11 @@ final class Handover {
         return false;
     }
 
+    /** True if the shards that serve now form a chain, with those of leaving workers. */
+    boolean hasChain() {
+        return hasChain;
+    }
+
     /** True if the target is reached once every assigned shard starts serving. */
     boolean canComplete() {
         List<PlannedShard> needed = stillNeeded(outgoing, retained);

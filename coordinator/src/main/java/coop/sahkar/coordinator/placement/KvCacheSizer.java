@@ -42,48 +42,22 @@ final class KvCacheSizer {
     /** The plan that follows once this one is served, which adds the standby replicas. */
     private @Nullable Plan successor;
 
-    private KvCacheSizer(PlanInput input, int maxSessionPositions) {
+    private KvCacheSizer(PlanInput input) {
         this.input = input;
-        this.capped = cap(input, maxSessionPositions);
+        this.capped = cap(input);
         this.plan = Planner.plan(capped);
     }
 
-    /**
-     * Makes a plan. If a model cannot be placed, the others' contexts are halved for it, down to
-     * the policy's KV cache size.
-     *
-     * @param withOwnContext the ids of the models whose context length an operator has set
-     */
-    static Plan plan(PlanInput input, List<String> withOwnContext) {
-        KvCacheSizer best = new KvCacheSizer(input, Integer.MAX_VALUE);
-        int kvPositions = input.kvPositions();
-        int largest =
-                input.models().stream()
-                        .mapToInt(model -> model.desiredPositions(kvPositions))
-                        .max()
-                        .orElse(0);
-        for (int positions = largest / 2;
-                positions >= kvPositions
-                        && input.models().size() > 1
-                        && !best.plan.shortfalls().isEmpty();
-                positions /= 2) {
-            KvCacheSizer shorter = new KvCacheSizer(input, positions);
-            if (shorter.plan.shortfalls().size() < best.plan.shortfalls().size()) {
-                best = shorter;
-            }
-        }
-        return best.sizeCaches(withOwnContext);
+    static Plan plan(PlanInput input) {
+        return new KvCacheSizer(input).sizeCaches();
     }
 
-    /** Returns the input with no session, and no KV cache, larger than needed for this length. */
-    static PlanInput cap(PlanInput input, int maxSessionPositions) {
-        List<PlanModel> shortened =
-                input.models().stream()
-                        .map(model -> model.withMaxSessionPositions(maxSessionPositions))
-                        .toList();
+    /** Returns the input with no KV cache above its model's target size. */
+    static PlanInput cap(PlanInput input) {
         Map<String, Integer> caps = new TreeMap<>();
-        shortened.forEach(
-                model -> caps.put(model.id(), model.desiredPositions(input.kvPositions())));
+        input.models()
+                .forEach(
+                        model -> caps.put(model.id(), model.desiredPositions(input.kvPositions())));
         UnaryOperator<AssignedShard> capShard =
                 shard ->
                         shard.withKvCells(
@@ -98,14 +72,14 @@ final class KvCacheSizer {
         return new PlanInput(
                 input.workers().stream().map(capWorker).toList(),
                 input.leaving().stream().map(capWorker).toList(),
-                shortened,
+                input.models(),
                 new Placement(current.generation(), current.parent(), assignments),
                 input.kvPositions(),
                 input.minKvPositions(),
                 input.distances());
     }
 
-    private Plan sizeCaches(List<String> withOwnContext) {
+    private Plan sizeCaches() {
         var modes = input.kvModes();
         input.models().forEach(model -> models.put(model.id(), new ModelAllocation(model, modes)));
         input.workers().forEach(worker -> workers.put(worker.id(), worker));
@@ -116,10 +90,7 @@ final class KvCacheSizer {
         capped.leaving().forEach(worker -> addServedSpans(worker, dependent::contains));
         plan.assignments().forEach((id, shards) -> sized.put(id, sizeCaches(id, shards)));
         sized.values().removeIf(List::isEmpty);
-        if (sized.equals(input.current().assignments())) {
-            withOwnContext.forEach(this::growToContext);
-        }
-        return new Plan(sized, plan.shortfalls());
+        return plan.withAssignments(sized);
     }
 
     /**
@@ -235,51 +206,6 @@ final class KvCacheSizer {
             successor = Planner.plan(capped.afterApplying(plan));
         }
         return successor;
-    }
-
-    /**
-     * Enlarges a served model's caches towards its context length, as far as every replica has the
-     * memory. One replica of each span reloads at a time.
-     */
-    private void growToContext(String modelId) {
-        ModelAllocation model = models.get(modelId);
-        if (model == null || plan.shortfalls().containsKey(modelId)) {
-            return;
-        }
-        int cells = model.spec().desiredPositions(input.kvPositions());
-        while (cells > 0 && !everyReplicaServesAndFits(modelId, cells)) {
-            cells /= 2;
-        }
-        int target = cells;
-        Set<Span> reloading = new TreeSet<>();
-        sized.values()
-                .forEach(shards ->
-                        shards.replaceAll(shard ->
-                                shard.modelId().equals(modelId)
-                                                && shard.kvCells() < target
-                                                && reloading.add(shard.span())
-                                        ? shard.withKvCells(target)
-                                        : shard));
-    }
-
-    private boolean everyReplicaServesAndFits(String modelId, int cells) {
-        for (Map.Entry<String, List<AssignedShard>> entry : sized.entrySet()) {
-            PlanWorker worker = workers.get(entry.getKey());
-            List<AssignedShard> grown = new ArrayList<>(entry.getValue());
-            for (int i = 0; i < grown.size(); i++) {
-                AssignedShard shard = grown.get(i);
-                if (shard.modelId().equals(modelId)) {
-                    grown.set(i, shard.withKvCells(Math.max(cells, shard.kvCells())));
-                    if (worker == null
-                            || !worker.reporting()
-                            || !worker.serves(shard)
-                            || freeBytes(worker, grown) < 0) {
-                        return false;
-                    }
-                }
-            }
-        }
-        return true;
     }
 
     private long freeBytes(PlanWorker worker, List<AssignedShard> shards) {

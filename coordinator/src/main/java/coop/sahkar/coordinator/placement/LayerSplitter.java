@@ -3,137 +3,120 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Splits one model across workers in a given order, each getting at least one unit (the smallest
- * part that {@link coop.sahkar.proto.Cuts} allows). First minimizes the time of the slowest stage.
- * Then, among nearly as fast splits, picks the one whose spans are proportional to worker speed,
- * which is more stable and easier to understand.
+ * Finds the cheapest split of a range of layers among workers in a given order, by dynamic
+ * programming over the split points. Each worker gets at least one unit (the smallest part that
+ * {@link Cuts} allows).
  */
 final class LayerSplitter {
-    /**
-     * The factor by which the slowest stage may exceed the optimum in favor of a proportional
-     * split.
-     */
-    private static final double TOLERANCE = 1.2;
+    /** Equal costs differ by less, after rounding. */
+    static final double EPSILON_NANOS = 1;
 
-    private static final int SEARCH_STEPS = 48;
+    private static final double UNREACHED = Double.POSITIVE_INFINITY;
 
-    private final ModelAllocation model;
+    private final StageCosts costs;
     private final Cuts cuts;
-    private final List<WorkerAllocation> order;
-    private final int kvCells;
+    private final int firstUnit;
     private final int units;
 
-    LayerSplitter(ModelAllocation model, List<WorkerAllocation> order, int kvCells) {
-        this.model = model;
-        this.cuts = model.spec().cuts();
-        this.order = order;
-        this.kvCells = kvCells;
-        this.units = cuts.units();
-    }
+    /** By worker and first unit, the split cost of each span that fits, by its length less one. */
+    private final Map<WorkerAllocation, double[][]> tables = new LinkedHashMap<>();
 
     /**
-     * Returns the best split, or null if the model does not fit the workers' memory in this order.
+     * The result for one order.
+     *
+     * @param chain null if the layers do not fit
+     * @param missingUnits then about how many units are left over
      */
-    @Nullable Chain split() {
-        if (order.size() > units || !isFeasible(0, 0, Long.MAX_VALUE)) {
-            return null;
+    record Split(List<WorkerAllocation> order, @Nullable Chain chain, int missingUnits) {
+        boolean isBetterThan(Split other) {
+            return (chain == null || other.chain == null)
+                    ? missingUnits < other.missingUnits
+                    : chain.cost() < other.chain.cost() - EPSILON_NANOS;
         }
-        long slowest = minBottleneckNanos();
-        long allowed = (long) (slowest * TOLERANCE);
-        List<Span> spans = new ArrayList<>();
-        int unit = 0;
-        for (int stage = 0; stage < order.size(); stage++) {
-            int count = proportionalUnits(stage, unit, allowed);
-            spans.add(cuts.span(unit, unit + count));
-            unit += count;
-        }
-        return new Chain(order, spans, kvCells);
     }
 
-    /** Finds the minimum time of the slowest stage by binary search. */
-    private long minBottleneckNanos() {
-        long low = 0;
-        long high = 1;
-        for (int i = 0; i < SEARCH_STEPS + 10 && !isFeasible(0, 0, high); i++) {
-            low = high;
-            high *= 2;
-        }
-        for (int i = 0; i < SEARCH_STEPS && low + 1 < high; i++) {
-            long middle = low + (high - low) / 2;
-            if (isFeasible(0, 0, middle)) {
-                high = middle;
-            } else {
-                low = middle;
-            }
-        }
-        return high;
+    LayerSplitter(StageCosts costs, Span range) {
+        this.costs = costs;
+        this.cuts = costs.model().spec().cuts();
+        this.firstUnit = cuts.unitOf(range.first());
+        this.units = cuts.unitOf(range.end()) - firstUnit;
     }
 
-    /**
-     * Returns the unit count closest to the stage's share of the speed that leaves a feasible split
-     * for later stages.
-     */
-    private int proportionalUnits(int stage, int from, long maxNanos) {
-        if (stage == order.size() - 1) {
-            return units - from;
-        }
-        long speed = 0;
-        for (WorkerAllocation worker : order.subList(stage, order.size())) {
-            speed += worker.bytesPerSecond();
-        }
-        double share = (double) order.get(stage).bytesPerSecond() / speed * (units - from);
-        int best = 0;
-        int maxUnits = maxUnits(stage, from, maxNanos);
-        for (int count = 1; count <= maxUnits; count++) {
-            // On a tie take the longer span: the remainder goes to the tail, which has more work.
-            boolean closer = best == 0 || Math.abs(count - share) <= Math.abs(best - share);
-            if (closer && isFeasible(stage + 1, from + count, maxNanos)) {
-                best = count;
-            }
-        }
-        return best;
+    int units() {
+        return units;
     }
 
-    /**
-     * True if the stages from {@code stage} on can serve the units from {@code from} on within the
-     * time limit.
-     */
-    private boolean isFeasible(int stage, int from, long maxNanos) {
-        int unit = from;
-        for (int s = stage; s < order.size(); s++) {
-            int count = maxUnits(s, unit, maxNanos);
-            if (count == 0) {
-                return false;
-            }
-            unit += count;
-        }
-        return unit == units;
+    /** Returns the layers of these units, counted from the start of the range. */
+    Span span(int from, int to) {
+        return cuts.span(firstUnit + from, firstUnit + to);
     }
 
-    /**
-     * Returns the most units a stage can serve starting at {@code from}, leaving one for each later
-     * stage.
-     */
-    private int maxUnits(int stage, int from, long maxNanos) {
-        WorkerAllocation worker = order.get(stage);
-        int fits = 0;
-        int tooMany = units - from - (order.size() - 1 - stage) + 1;
-        while (fits + 1 < tooMany) {
-            int count = (fits + tooMany) / 2;
-            Span span = cuts.span(from, from + count);
-            boolean ok =
-                    model.canAssign(worker, span, kvCells)
-                            && model.costs().tokenNanos(span, worker) <= maxNanos;
-            if (ok) {
-                fits = count;
-            } else {
-                tooMany = count;
+    Split split(List<WorkerAllocation> order) {
+        int stages = order.size();
+        int[][] starts = new int[stages][units + 1];
+        double[] best = new double[units + 1];
+        Arrays.fill(best, 1, units + 1, UNREACHED);
+        int reached = 0;
+        for (int stage = 0; stage < stages; stage++) {
+            double[] next = new double[units + 1];
+            Arrays.fill(next, UNREACHED);
+            int lastEnd = units - (stages - 1 - stage);
+            double[][] table = table(order.get(stage));
+            for (int from = stage; from < lastEnd; from++) {
+                double before = best[from];
+                if (before == UNREACHED) {
+                    continue;
+                }
+                double[] row = table[from] == null ? row(order.get(stage), from) : table[from];
+                int longest = Math.min(row.length, lastEnd - from);
+                reached = Math.max(reached, from + longest);
+                for (int length = stage == stages - 1 ? units - from : 1;
+                        length <= longest;
+                        length++) {
+                    if (before + row[length - 1] < next[from + length] - EPSILON_NANOS) {
+                        next[from + length] = before + row[length - 1];
+                        starts[stage][from + length] = from;
+                    }
+                }
             }
+            best = next;
         }
-        return fits;
+        if (best[units] == UNREACHED) {
+            return new Split(order, null, Math.max(1, units - reached));
+        }
+        List<Chain.Stage> chain = new ArrayList<>();
+        for (int stage = stages - 1, end = units; stage >= 0; end = starts[stage--][end]) {
+            chain.addFirst(new Chain.Stage(order.get(stage), span(starts[stage][end], end)));
+        }
+        return new Split(order, costs.chain(chain), 0);
+    }
+
+    private double[][] table(WorkerAllocation worker) {
+        return tables.computeIfAbsent(worker, _ -> new double[units][]);
+    }
+
+    /** Prices ever longer spans from one unit on, until they no longer fit. */
+    private double[] row(WorkerAllocation worker, int from) {
+        StageCosts.Offer offer = costs.of(worker);
+        double[] row = new double[units - from];
+        int length = 0;
+        for (; length < row.length; length++) {
+            Span span = span(from, from + length + 1);
+            boolean fits = offer.fits(span);
+            if (!fits && span.end() >= offer.ownEnd(span.first())) {
+                break;
+            }
+            row[length] = fits ? offer.price(span).splitCost() : UNREACHED;
+        }
+        double[] priced = Arrays.copyOf(row, length);
+        table(worker)[from] = priced;
+        return priced;
     }
 }

@@ -6,15 +6,24 @@ import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.function.Supplier;
 
 /** The mutable state of one model during planning: which workers are assigned which spans. */
 final class ModelAllocation {
-    private static final int UNKNOWN = -1;
+
+    /** How the model gets from its active shards to its next chain. */
+    enum Transition {
+        /** The old shards serve until the new ones do. */
+        HANDOVER,
+        /** The shards stay as they are, while downloads run or an absent worker is awaited. */
+        POSTPONED,
+        /** The new shards replace the old ones at once, because memory does not hold both. */
+        RELOAD
+    }
 
     private final PlanModel spec;
     private final SpanCosts costs;
@@ -28,15 +37,18 @@ final class ModelAllocation {
     private final List<PlannedShard> leavingShards = new ArrayList<>();
     private final SortedMap<Span, Integer> replicaCounts = new TreeMap<>();
 
-    /** The cached result of {@code kvCells()}; {@link #UNKNOWN} if it must be recomputed. */
-    private int kvCells = UNKNOWN;
+    private int primaryCells;
 
     private boolean requiresImageSupport;
-    private boolean requiresFastCache;
+    private PlanModel.Absence absence;
+    private long missingBytes;
+    private List<PlannedShard> primary = List.of();
+    private Transition transition = Transition.HANDOVER;
 
     ModelAllocation(PlanModel spec, List<KvMode> modes) {
         this.spec = spec;
-        this.costs = new SpanCosts(spec.footprint(), spec.draftBytes(), modes);
+        this.absence = spec.absence();
+        this.costs = new SpanCosts(spec, modes);
         this.served = new boolean[blockCount()];
         this.stored = new boolean[blockCount()];
     }
@@ -80,6 +92,71 @@ final class ModelAllocation {
 
     List<PlannedShard> shards() {
         return shards;
+    }
+
+    /** Returns the chain that a single chat uses, in layer order; empty if there is none. */
+    List<PlannedShard> primary() {
+        return primary;
+    }
+
+    void setPrimary(List<PlannedShard> chain) {
+        primary = List.copyOf(chain);
+        primaryCells = chain.stream().mapToInt(PlannedShard::kvCells).min().orElse(0);
+    }
+
+    Transition transition() {
+        return transition;
+    }
+
+    void setTransition(Transition next) {
+        transition = next;
+    }
+
+    /** Returns the largest KV cache of a chain that serves now, without leaving workers; or 0. */
+    int servedCells() {
+        SortedMap<Span, Integer> cells = new TreeMap<>();
+        initialShards.stream()
+                .filter(PlannedShard::isServing)
+                .forEach(shard -> cells.merge(shard.span(), shard.kvCells(), Math::max));
+        return Chains.maxKvCells(blockCount(), cells);
+    }
+
+    PlanModel.Absence absence() {
+        return absence;
+    }
+
+    void setAbsence(PlanModel.Absence assumed) {
+        absence = assumed;
+    }
+
+    /** Returns the memory that its wanted context lacks; 0 if it has that, or is getting it. */
+    long missingBytes() {
+        return missingBytes;
+    }
+
+    void setMissingBytes(long bytes) {
+        missingBytes = bytes;
+    }
+
+    /** Returns the shards that lie on no complete chain. */
+    List<PlannedShard> orphans() {
+        boolean[] fromHead = new boolean[blockCount() + 1];
+        boolean[] toTail = new boolean[blockCount() + 1];
+        fromHead[0] = true;
+        toTail[blockCount()] = true;
+        List<Span> spans = List.copyOf(spans());
+        spans.forEach(span -> fromHead[span.end()] |= fromHead[span.first()]);
+        spans.reversed().forEach(span -> toTail[span.first()] |= toTail[span.end()]);
+        return shards.stream()
+                .filter(shard -> !fromHead[shard.span().first()] || !toTail[shard.span().end()])
+                .toList();
+    }
+
+    /** Empty unless it has a chain that lacks memory for the wanted context. */
+    Optional<Plan.ShortContext> shortContext() {
+        return primary.isEmpty() || missingBytes == 0
+                ? Optional.empty()
+                : Optional.of(new Plan.ShortContext(primaryCells, missingBytes));
     }
 
     /** Records the current shards as the baseline: the active placement on live workers. */
@@ -180,31 +257,7 @@ final class ModelAllocation {
         return worker.shardOf(this) == null
                 && costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
                 && worker.accepts(this, span)
-                && isObtainable(span)
-                && permitsCache(worker, span, kvCells);
-    }
-
-    /** An 8-bit KV cache on a CPU is permitted only while the model has no chain without one. */
-    boolean permitsCache(WorkerAllocation worker, Span span, int kvCells) {
-        if (!costs.quantizesOnCpu(span, kvCells, worker)) {
-            return true;
-        }
-        TreeSet<Span> fast = new TreeSet<>();
-        shards.stream()
-                .filter(shard ->
-                        !costs.quantizesOnCpu(shard.span(), shard.kvCells(), shard.worker()))
-                .forEach(shard -> fast.add(shard.span()));
-        return !requiresFastCache && Chains.minStages(blockCount(), fast) == 0;
-    }
-
-    /** Runs a search in which no 8-bit KV cache on a CPU is permitted. */
-    <T> T withFastCache(Supplier<T> search) {
-        requiresFastCache = true;
-        try {
-            return search.get();
-        } finally {
-            requiresFastCache = false;
-        }
+                && isObtainable(span);
     }
 
     /**
@@ -233,8 +286,7 @@ final class ModelAllocation {
     }
 
     void add(PlannedShard shard) {
-        boolean isReplica = replicaCounts.containsKey(shard.span()) && shard.kvCells() <= kvCells;
-        kvCells = isReplica ? kvCells : UNKNOWN;
+
         shards.add(shard);
         replicaCounts.merge(shard.span(), 1, Integer::sum);
         shard.worker().add(shard);
@@ -242,7 +294,7 @@ final class ModelAllocation {
 
     void remove(PlannedShard shard) {
         shards.remove(shard);
-        kvCells = shard.kvCells() < kvCells ? kvCells : UNKNOWN;
+
         replicaCounts.computeIfPresent(shard.span(), (_, count) -> count == 1 ? null : count - 1);
         shard.worker().remove(shard);
     }
@@ -275,14 +327,11 @@ final class ModelAllocation {
     }
 
     /**
-     * Returns the KV positions available to sessions: the smallest cache of the chain with the
-     * largest caches, or 0 without shards. Replicas may have fewer.
+     * Returns the KV positions available to sessions: the smallest cache of the primary chain, or
+     * else of the chain with the largest caches; 0 without shards. Standbys may have fewer.
      */
     int kvCells() {
-        if (kvCells == UNKNOWN) {
-            kvCells = computeKvCells();
-        }
-        return kvCells;
+        return primary.isEmpty() ? computeKvCells() : primaryCells;
     }
 
     private int computeKvCells() {
@@ -294,17 +343,10 @@ final class ModelAllocation {
                 : cellsBySpan.values().stream().min(Integer::compare).orElse(0);
     }
 
-    /** True if an on-demand model is about to be loaded without a download. */
+    /** True if its primary chain needs no download. */
     boolean startsFromDisk() {
-        return spec.onDemand()
-                && !isServed(new Span(0, blockCount()))
-                && Chains.minStages(
-                                blockCount(),
-                                shards.stream()
-                                        .filter(shard ->
-                                                shard.worker().hasOnDisk(id(), shard.span()))
-                                        .map(PlannedShard::span)
-                                        .toList())
-                        > 0;
+        return !primary.isEmpty()
+                && primary.stream()
+                        .allMatch(shard -> shard.worker().missingBytes(this, shard.span()) == 0);
     }
 }

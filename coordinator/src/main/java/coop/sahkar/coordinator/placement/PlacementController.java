@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
 import coop.sahkar.coordinator.state.AssignedShard;
-import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
@@ -54,6 +53,9 @@ public final class PlacementController {
     private final PlanInputBuilder viewBuilder = new PlanInputBuilder();
     private final LoadOrderBuilder orderBuilder = new LoadOrderBuilder();
     private final BusyShards busyShards = new BusyShards();
+    private final ObservedSpeeds speeds = new ObservedSpeeds();
+    private final AbsenceGrace absences = new AbsenceGrace();
+    private @Nullable PlanInput lastInput;
     private LoadOrder lastOrder = LoadOrder.EMPTY;
     private Set<String> draining = Set.of();
     private @Nullable PlanInput lastSeen;
@@ -76,7 +78,12 @@ public final class PlacementController {
         List<WorkerPresence> workers = List.copyOf(snapshot.presence().values());
         history.observe(snapshot, workers);
         observeGone(snapshot, workers);
-        PlanInput view = viewBuilder.build(snapshot, workers, history);
+        PlanInput view =
+                absences.apply(
+                        speeds.apply(viewBuilder.build(snapshot, workers, history), snapshot),
+                        snapshot.state().workers().keySet(),
+                        snapshot.nowMillis());
+        lastInput = view.withDistances(snapshot.distances());
         List<Command> proposals = new ArrayList<>();
         LoadOrder order = orderBuilder.build(snapshot, workers, draining, reasons().keySet());
         if (isSettled(view, snapshot.nowMillis())) {
@@ -123,6 +130,16 @@ public final class PlacementController {
         return plan == null ? Collections.emptySortedMap() : plan.prefetches();
     }
 
+    /** Returns, by model id, each context that is below the wanted one for lack of memory. */
+    public SortedMap<String, Plan.ShortContext> shortContexts() {
+        return plan == null ? Collections.emptySortedMap() : plan.shortContexts();
+    }
+
+    /** Returns the planner's input for the last snapshot; null before the first. */
+    public @Nullable PlanInput lastInput() {
+        return lastInput;
+    }
+
     /** Returns the number of plans made so far. */
     public long plansMade() {
         return plansMade;
@@ -143,16 +160,8 @@ public final class PlacementController {
     private Plan planFor(PlanInput view, LoadOrder order, PlacementSnapshot snapshot) {
         Plan target = plan;
         if (target == null || !view.equals(lastPlanned) || !order.isEquivalent(lastOrder)) {
-            List<String> withOwnContext =
-                    snapshot.state().models().values().stream()
-                            .filter(model -> model.contextTokens() > 0)
-                            .map(ModelRecord::id)
-                            .toList();
             Residency.Result result =
-                    Residency.plan(
-                            view.withDistances(snapshot.distances()),
-                            order,
-                            input -> KvCacheSizer.plan(input, withOwnContext));
+                    Residency.plan(view.withDistances(snapshot.distances()), order);
             target = result.plan();
             draining = result.draining();
             lastOrder = order;

@@ -1,15 +1,9 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
-import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.coordinator.state.AssignedShard;
-import coop.sahkar.proto.Span;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.SortedMap;
-import java.util.TreeMap;
-import java.util.TreeSet;
 
 /**
  * Seeds a plan with the active placement, for the workers that are present and can still hold their
@@ -46,8 +40,6 @@ final class PlacementSeeder {
         roster.leaving().forEach(this::seedLeaving);
         models.values().forEach(ModelAllocation::markInitial);
         models.values().forEach(PlacementSeeder::dropTextOnlyShards);
-        models.values().forEach(this::keepOneShardPerWorker);
-        models.values().forEach(PlacementSeeder::dropSmallerCaches);
     }
 
     /** Records in each model which layers workers serve or have on disk. */
@@ -97,64 +89,11 @@ final class PlacementSeeder {
             if (model != null
                     && matchesPass
                     && model.spec().cuts().allow(shard.span())
-                    && (serving || worker.accepts(model, shard.span()))
+                    && (serving || worker.mayKeep(model, shard.span()))
                     && (!worker.isReporting()
                             || model.costs().memoryBytes(shard.span(), shard.kvCells(), worker)
                                     <= worker.freeBytes())) {
                 model.assign(worker, shard.span(), shard.kvCells());
-            }
-        }
-    }
-
-    /**
-     * Reduces each worker to one shard of the model. During a handover a worker has two, the old
-     * and the new; the new split scored better before and does so again. Of a regular shard and a
-     * standby, either may be better; the other is assigned again later if needed.
-     */
-    private void keepOneShardPerWorker(ModelAllocation model) {
-        SortedMap<Integer, List<PlannedShard>> multiShard = new TreeMap<>();
-        for (PlannedShard shard : model.shards()) {
-            if (shard.worker().shards().size() == 1) {
-                continue;
-            }
-            multiShard.computeIfAbsent(shard.worker().index(), _ -> new ArrayList<>()).add(shard);
-        }
-        multiShard.values().removeIf(shards -> shards.size() == 1);
-        if (multiShard.isEmpty()) {
-            return;
-        }
-        List<List<Span>> chains = Chains.all(model.blockCount(), model.spans());
-        List<PlannedShard> best = List.of();
-        double bestScore = -1;
-        for (List<Span> chain : chains.isEmpty() ? List.of(List.<Span>of()) : chains) {
-            List<PlannedShard> dropped = new ArrayList<>();
-            for (List<PlannedShard> shards : multiShard.values()) {
-                PlannedShard kept = shardToKeep(shards, chain);
-                shards.stream().filter(shard -> shard != kept).forEach(dropped::add);
-            }
-            dropped.forEach(model::remove);
-            double score = score(model);
-            if (score > bestScore) {
-                best = List.copyOf(dropped);
-                bestScore = score;
-            }
-            dropped.forEach(model::add);
-        }
-        best.forEach(model::remove);
-        multiShard.values().forEach(shards -> preferBetterShard(model, shards));
-    }
-
-    /**
-     * Drops replicas whose KV cache is smaller than the best chain's; they are added back at the
-     * end of planning.
-     */
-    private static void dropSmallerCaches(ModelAllocation model) {
-        int cells = model.kvCells();
-        if (model.isCovered()) {
-            for (PlannedShard shard : List.copyOf(model.shards())) {
-                if (shard.kvCells() < cells) {
-                    model.remove(shard);
-                }
             }
         }
     }
@@ -166,65 +105,5 @@ final class PlacementSeeder {
                     .toList()
                     .forEach(model::remove);
         }
-    }
-
-    /** Switches to another of a worker's shards if that improves the score. */
-    private static void preferBetterShard(ModelAllocation model, List<PlannedShard> shards) {
-        for (PlannedShard other : shards) {
-            double score = score(model);
-            List<PlannedShard> kept = shards.stream().filter(model.shards()::contains).toList();
-            kept.forEach(model::remove);
-            model.add(other);
-            if (score(model) <= score) {
-                model.remove(other);
-                kept.forEach(model::add);
-            }
-        }
-    }
-
-    private static PlannedShard shardToKeep(List<PlannedShard> shards, List<Span> chain) {
-        PlannedShard kept = null;
-        for (PlannedShard shard : shards) {
-            boolean better = kept == null || shard.kvCells() > kept.kvCells();
-            if (better && chain.contains(shard.span())) {
-                kept = shard;
-            }
-        }
-        return kept == null ? shards.getFirst() : kept;
-    }
-
-    /**
-     * Scores a model's shards: having the requested number of stages counts most, then throughput
-     * and KV cache size. An uncovered model scores below any covered one, and lower the more layers
-     * are missing.
-     */
-    private static double score(ModelAllocation model) {
-        int stages = model.stages();
-        if (stages == 0) {
-            int missing = 0;
-            for (Span gap : Coverage.missing(model.blockCount(), List.copyOf(model.spans()))) {
-                missing += gap.length();
-            }
-            return 1 - (double) missing / model.blockCount();
-        }
-        boolean enoughStages = stages >= Math.max(1, model.spec().minStages());
-        return (enoughStages ? 1e12 : 1) * (1 + throughput(model)) * model.kvCells();
-    }
-
-    private static double throughput(ModelAllocation model) {
-        List<Integer> splitPoints = new ArrayList<>();
-        TreeSet<Integer> cuts = new TreeSet<>();
-        for (Span span : model.spans()) {
-            cuts.add(span.first());
-            cuts.add(span.end());
-        }
-        splitPoints.addAll(cuts);
-        double[][] rates = new double[splitPoints.size()][splitPoints.size()];
-        for (PlannedShard shard : model.shards()) {
-            int first = splitPoints.indexOf(shard.span().first());
-            int end = splitPoints.indexOf(shard.span().end());
-            rates[first][end] += 1e9 / shard.tokenNanos();
-        }
-        return MaxFlow.compute(rates);
     }
 }

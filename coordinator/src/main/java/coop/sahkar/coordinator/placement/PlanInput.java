@@ -6,7 +6,6 @@ import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.SortedMap;
-import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
@@ -96,9 +95,7 @@ public record PlanInput(
 
     /** Returns a copy without the workers' recent failures. */
     PlanInput ignoringFailures() {
-        List<PlanWorker> cleared = workers.stream().map(PlanWorker::withoutFailures).toList();
-        return new PlanInput(
-                cleared, leaving, models, current, kvPositions, minKvPositions, distances);
+        return withWorkers(workers.stream().map(PlanWorker::withoutFailures).toList());
     }
 
     /** Returns the KV modes that the reporting workers use by default. */
@@ -134,12 +131,20 @@ public record PlanInput(
                 workers, leaving, newModels, current, kvPositions, minKvPositions, distances);
     }
 
-    /** Returns the input as it will be once a model is unloaded. */
-    PlanInput afterUnloading(String modelId) {
-        SortedMap<String, List<AssignedShard>> others = new TreeMap<>(current.assignments());
-        others.replaceAll((_, shards) ->
-                shards.stream().filter(shard -> !shard.modelId().equals(modelId)).toList());
-        others.values().removeIf(List::isEmpty);
-        return afterApplying(new Plan(others, new TreeMap<>()));
+    /** True if the workers serve a complete chain of the model now. */
+    boolean isServed(PlanModel model) {
+        return Chains.minStages(
+                        model.cuts().blockCount(),
+                        workers.stream()
+                                .flatMap(worker -> worker.serving().stream())
+                                .filter(shard -> shard.modelId().equals(model.id()))
+                                .map(AssignedShard::span)
+                                .toList())
+                > 0;
+    }
+
+    PlanInput withWorkers(List<PlanWorker> newWorkers) {
+        return new PlanInput(
+                newWorkers, leaving, models, current, kvPositions, minKvPositions, distances);
     }
 }

@@ -179,6 +179,8 @@ final class PlanInputBuilder {
                                         draftPositions,
                                         KvMode.F16),
                 !model.pinned(),
-                model.manifest().architecture());
+                model.manifest().architecture(),
+                model.experts(),
+                PlanModel.Absence.NONE);
     }
 }

@@ -1,9 +1,12 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.List;
+import java.util.SortedSet;
+import java.util.TreeSet;
 
 /**
  * A model as input to the planner.
@@ -21,6 +24,8 @@ import coop.sahkar.proto.memory.ModelFootprint;
  * @param draftBytes the memory for a draft model at each head; 0 without one
  * @param onDemand whether requests wait for it to load, so that shards on disk are preferred
  * @param architecture its {@code general.architecture}
+ * @param experts the part of its weights that a token reads only in part
+ * @param absence whether a worker that has some of its layers may be about to return
  */
 public record PlanModel(
         String id,
@@ -34,13 +39,84 @@ public record PlanModel(
         int sessionPositions,
         long draftBytes,
         boolean onDemand,
-        String architecture) {
+        String architecture,
+        Experts experts,
+        Absence absence) {
+    /** What the absence of a worker rules out for a model; see {@link AbsenceGrace}. */
+    public enum Absence {
+        /** Nothing. */
+        NONE,
+        /** Downloads for which a worker would have to delete one of the model's shards. */
+        RECENT,
+        /** All downloads, and a shorter context. */
+        BRIEF
+    }
+
+    /** llama.cpp pads a KV cache to a multiple of this. */
+    private static final int CELL_PADDING = 256;
 
     /** Session length is limited only by the KV cache size. */
     private static final int UNLIMITED = Integer.MAX_VALUE;
 
     public PlanModel {
         minStages = Math.min(minStages, cuts.units());
+    }
+
+    /** Creates a dense model that waits for no worker. */
+    public PlanModel(
+            String id,
+            String name,
+            ModelFootprint footprint,
+            Cuts cuts,
+            LlamaRelease oldestRelease,
+            int minStages,
+            boolean hasSource,
+            long demand,
+            int sessionPositions,
+            long draftBytes,
+            boolean onDemand,
+            String architecture) {
+        this(
+                id,
+                name,
+                footprint,
+                cuts,
+                oldestRelease,
+                minStages,
+                hasSource,
+                demand,
+                sessionPositions,
+                draftBytes,
+                onDemand,
+                architecture,
+                Experts.NONE,
+                Absence.NONE);
+    }
+
+    /** Creates a model that is not published yet, for a {@link Forecast}. */
+    public static PlanModel candidate(
+            String name,
+            ModelFootprint footprint,
+            Cuts cuts,
+            LlamaRelease oldestRelease,
+            String architecture,
+            int contextTokens,
+            Experts experts) {
+        return new PlanModel(
+                name + "@candidate",
+                name,
+                footprint,
+                cuts,
+                oldestRelease,
+                0,
+                true,
+                1,
+                contextTokens,
+                0,
+                true,
+                architecture,
+                experts,
+                Absence.NONE);
     }
 
     /** Creates a pinned model without a draft model or a session length limit. */
@@ -80,9 +156,25 @@ public record PlanModel(
         return positions;
     }
 
-    /** Returns the KV cache size below which an idle model should give way to this one. */
-    int usefulPositions(int policyPositions) {
-        return Math.min(ModelSize.USEFUL_POSITIONS, Math.min(sessionPositions, policyPositions));
+    /** Returns the smallest KV cache that holds its wanted context. */
+    int contextPositions(int policyPositions) {
+        return sessionPositions == UNLIMITED
+                ? policyPositions
+                : Math.min(
+                        desiredPositions(policyPositions),
+                        Math.ceilDiv(sessionPositions, CELL_PADDING) * CELL_PADDING);
+    }
+
+    /**
+     * Returns the KV cache sizes to try, largest first: the target, its halves, and the context.
+     */
+    List<Integer> cacheSizes(int policyPositions, int minPositions) {
+        SortedSet<Integer> sizes =
+                new TreeSet<>(List.of(Math.max(minPositions, contextPositions(policyPositions))));
+        for (int cells = desiredPositions(policyPositions); cells >= minPositions; cells /= 2) {
+            sizes.add(cells);
+        }
+        return List.copyOf(sizes.reversed());
     }
 
     PlanModel withoutDraft() {
@@ -91,15 +183,14 @@ public record PlanModel(
 
     /** Returns a copy that reserves this much memory for a draft model at each head. */
     PlanModel withDraft(long bytes) {
-        return with(sessionPositions, bytes);
+        return with(bytes, absence);
     }
 
-    /** Returns a copy whose sessions are at most this long. */
-    PlanModel withMaxSessionPositions(int positions) {
-        return with(Math.min(sessionPositions, positions), draftBytes);
+    PlanModel withAbsence(Absence newAbsence) {
+        return with(draftBytes, newAbsence);
     }
 
-    private PlanModel with(int positions, long bytes) {
+    private PlanModel with(long bytes, Absence newAbsence) {
         return new PlanModel(
                 id,
                 name,
@@ -109,9 +200,11 @@ public record PlanModel(
                 minStages,
                 hasSource,
                 demand,
-                positions,
+                sessionPositions,
                 bytes,
                 onDemand,
-                architecture);
+                architecture,
+                experts,
+                newAbsence);
     }
 }

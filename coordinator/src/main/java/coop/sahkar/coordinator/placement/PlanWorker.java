@@ -83,6 +83,27 @@ public record PlanWorker(
         return with(serving, List.of(), onDisk, gpus, traits);
     }
 
+    /** Returns a copy whose speeds are divided by this factor. */
+    PlanWorker slowedBy(double factor) {
+        return new PlanWorker(
+                id,
+                memoryBytes,
+                divide(bytesPerSecond, factor),
+                release,
+                serving,
+                failed,
+                reporting,
+                onDisk,
+                diskBytes,
+                new GpuMemory(gpus.bytes(), divide(gpus.bytesPerSecond(), factor)),
+                traits);
+    }
+
+    /** An unknown speed stays 0, and a known one above it. */
+    private static long divide(long speed, double factor) {
+        return (long) Math.ceil(speed / factor);
+    }
+
     public PlanWorker withOnDisk(List<HeldShard> stored) {
         return with(serving, failed, stored, gpus, traits);
     }

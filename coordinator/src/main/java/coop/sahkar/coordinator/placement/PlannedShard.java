@@ -18,7 +18,7 @@ final class PlannedShard {
         this.span = span;
         this.kvCells = kvCells;
         this.memoryBytes = model.costs().memoryBytes(span, kvCells, worker);
-        this.tokenNanos = model.costs().tokenNanos(span, worker);
+        this.tokenNanos = (long) model.costs().time(span, kvCells, worker).busy();
     }
 
     WorkerAllocation worker() {
@@ -49,6 +49,15 @@ final class PlannedShard {
     /** True if its worker reports serving it. */
     boolean isServing() {
         return worker.serves(this);
+    }
+
+    /**
+     * True if its model's primary chain does without it, so that another model may take its memory.
+     */
+    boolean isSpare() {
+        return model.primary().isEmpty()
+                ? model.replicaCount(span) > 1
+                : !model.primary().contains(this);
     }
 
     /** True if both have the same worker, span and KV cache size. */

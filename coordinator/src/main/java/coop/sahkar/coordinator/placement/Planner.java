@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.placement;
 
+import static coop.sahkar.coordinator.placement.ModelAllocation.Transition.POSTPONED;
+import static coop.sahkar.coordinator.placement.ModelAllocation.Transition.RELOAD;
+
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
@@ -10,6 +13,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,18 +27,16 @@ import org.jspecify.annotations.Nullable;
  * source or a worker; a served model stays served during a change; a model has at least {@code
  * minStages} stages if there are that many workers.
  *
- * <p>Goals, by priority:
+ * <p>The objective, by priority:
  *
  * <ol>
- *   <li>every layer of every model is covered, in the order of the input;
- *   <li>existing shards stay: gaps are filled by idle workers, then by others with free memory,
- *       then by evicting replicas; a model is rebuilt only if that fails;
- *   <li>KV caches have the size that the policy asks for, or half, or a quarter, and so on;
- *   <li>each model's throughput meets its demand;
- *   <li>a chain remains after the loss of any one worker;
- *   <li>the throughput of the worst-served model relative to its demand is maximal, with as few
- *       stages as possible;
- *   <li>remaining workers replicate the bottleneck spans.
+ *   <li>every model is served at its wanted context, in the order of the input, or else at half of
+ *       that, or a quarter, and so on;
+ *   <li>what runs is not disturbed: a gap is closed with the fewest bytes, no model gives up
+ *       context for another, and a new chain is downloaded before the old one stops;
+ *   <li>one chat is as fast as possible, by {@link SpanCosts} ({@link ChainPlanner});
+ *   <li>the remaining memory holds spares, so that a chain survives the loss of any one worker, and
+ *       then adds throughput ({@link ReplicaPlanner}, {@link StandbyPlanner}).
  * </ol>
  *
  * <p>Each head reserves memory for its draft model, unless that would leave a model uncovered or
@@ -51,14 +53,15 @@ import org.jspecify.annotations.Nullable;
  * even if downloads by others failed. If no publisher offers the model, they keep all its shards.
  */
 public final class Planner {
-    /** A plan is refined until it converges, so that the next plan finds nothing to change. */
-    private static final int MAX_ROUNDS = 6;
+    /** Only this many models, those in most demand, are moved for speed; each costs a search. */
+    private static final int MAX_TUNED_MODELS = 8;
 
     /** The number of successor plans checked for a cycle back to the active placement. */
     private static final int MAX_LOOKAHEAD = 8;
 
     private final PlanInput input;
-    private final boolean localSearch;
+    private final Prefetches prefetches;
+    private final ChainPlanner chains;
     private final WorkerRoster roster;
     private final Map<String, ModelAllocation> byId = new LinkedHashMap<>();
     private final List<ModelAllocation> models = new ArrayList<>();
@@ -70,10 +73,11 @@ public final class Planner {
     /** Whether a model cannot move to workers that serve images without downtime. */
     private boolean interruptsService;
 
-    private Planner(PlanInput input, boolean localSearch) {
+    private Planner(PlanInput input) {
         this.input = input;
-        this.localSearch = localSearch;
+        this.prefetches = new Prefetches(input);
         this.roster = new WorkerRoster(input.workers(), input.leaving());
+        this.chains = new ChainPlanner(input, roster.all(), prefetches);
         List<KvMode> modes = input.kvModes();
         input.models().forEach(model -> models.add(new ModelAllocation(model, modes)));
         models.stream()
@@ -110,7 +114,7 @@ public final class Planner {
                             .toList();
             assignments.compute(worker.id(), (_, _) -> kept.isEmpty() ? null : kept);
         }
-        return new Plan(assignments, ahead.shortfalls());
+        return ahead.withAssignments(assignments);
     }
 
     /**
@@ -134,42 +138,23 @@ public final class Planner {
             }
             next = following;
         }
-        return next.assignments().equals(current) ? new Plan(current, plan.shortfalls()) : plan;
+        return next.assignments().equals(current) ? plan.withAssignments(current) : plan;
     }
 
-    /**
-     * Makes one plan and returns the tokens per second of all its routes together, according to the
-     * cost model.
-     *
-     * @param localSearch if false, a small pool is planned by the heuristics alone, like a large
-     *     one
-     */
-    public static double plannedThroughput(PlanInput input, boolean localSearch) {
-        Planner planner = new Planner(input, localSearch);
-        planner.plan();
-        return planner.models.stream().mapToDouble(Planner::throughput).sum();
+    /** Returns the models by id, each with the primary chain that it has in the end. */
+    static Map<String, ModelAllocation> foresee(PlanInput input) {
+        Planner planner = new Planner(input.withoutDrafts());
+        planner.placeChains(_ -> ChainPlanner.Mode.FORESEE);
+        boolean failed = input.workers().stream().anyMatch(worker -> !worker.failed().isEmpty());
+        return failed && !planner.models.stream().allMatch(ModelAllocation::isCovered)
+                ? foresee(input.ignoringFailures())
+                : planner.byId;
     }
 
-    /** Covers the models once, without replicas or a handover, and returns them by id. */
-    static Map<String, ModelAllocation> cover(PlanInput input) {
-        Planner planner = new Planner(input.withoutDrafts().ignoringFailures(), false);
-        planner.cover();
-        return planner.byId;
-    }
-
-    private CoveragePlanner cover() {
+    private void placeChains(Function<ModelAllocation, ChainPlanner.Mode> mode) {
         new PlacementSeeder(input, roster, byId).seed();
-        CoveragePlanner coverage = new CoveragePlanner(input, roster.all());
-        models.forEach(coverage::cover);
-        return coverage;
-    }
-
-    private static double throughput(ModelAllocation model) {
-        double[][] rates = new double[model.blockCount() + 1][model.blockCount() + 1];
-        for (PlannedShard shard : model.shards()) {
-            rates[shard.span().first()][shard.span().end()] += SpanCapacities.rate(shard);
-        }
-        return MaxFlow.compute(rates);
+        models.forEach(chains::choosePrimary);
+        models.forEach(model -> chains.place(model, mode.apply(model)));
     }
 
     private static long assignedBlocks(SortedMap<String, List<AssignedShard>> assignments) {
@@ -180,12 +165,37 @@ public final class Planner {
     }
 
     private static Plan planOnce(PlanInput input) {
-        Attempt attempt = planAvoidingFailures(input);
+        Attempt attempt = preferMoreModels(planAvoidingFailures(input));
         if (input.hasDrafts()) {
             Attempt withoutDrafts = planAvoidingFailures(input.withoutDrafts());
             attempt = attempt.isWorseThan(withoutDrafts) ? withoutDrafts : attempt;
         }
         return preferImageChains(attempt).plan();
+    }
+
+    /**
+     * Plans again with the models that found no room first, in case the others then fit around
+     * them.
+     */
+    private static Attempt preferMoreModels(Attempt usual) {
+        PlanInput input = usual.planner.input;
+        List<PlanModel> reordered =
+                input.models().stream()
+                        .sorted(
+                                Comparator.comparing(
+                                        model -> !usual.plan.shortfalls().containsKey(model.id())))
+                        .toList();
+        if (reordered.equals(input.models())) {
+            return usual;
+        }
+        Attempt other = Attempt.of(input.withModels(reordered));
+        boolean better =
+                other.plan.shortfalls().isEmpty()
+                        && usual.plan
+                                .shortfalls()
+                                .keySet()
+                                .containsAll(other.plan.shortContexts().keySet());
+        return better ? other : usual;
     }
 
     /** Plans again with only capable workers for each model that has no chain for images. */
@@ -196,7 +206,7 @@ public final class Planner {
             return best;
         }
         for (String modelId : usual.planner.lackingImageChain) {
-            Planner planner = new Planner(usual.planner.input, true);
+            Planner planner = new Planner(usual.planner.input);
             Planner previous = best.planner;
             planner.models.stream()
                     .filter(model ->
@@ -218,7 +228,7 @@ public final class Planner {
     /** A plan and the planner state that produced it. */
     private record Attempt(Planner planner, Plan plan) {
         static Attempt of(PlanInput input) {
-            Planner planner = new Planner(input, true);
+            Planner planner = new Planner(input);
             return new Attempt(planner, planner.plan());
         }
 
@@ -254,18 +264,24 @@ public final class Planner {
     }
 
     private Plan plan() {
-        CoveragePlanner coverage = cover();
-        for (int round = 0; round < MAX_ROUNDS; round++) {
-            List<ModelAllocation> covered =
-                    models.stream().filter(ModelAllocation::isCovered).toList();
-            covered.forEach(coverage::improve);
-            new ReplicaPlanner(covered, roster.all()).addReplicas(localSearch);
-            if (!localSearch || !refine(round)) {
-                break;
-            }
-        }
+        List<ModelAllocation> tuned =
+                models.stream()
+                        .sorted(Comparator.comparingLong(model -> -model.spec().demand()))
+                        .limit(MAX_TUNED_MODELS)
+                        .toList();
+        placeChains(
+                model -> tuned.contains(model) ? ChainPlanner.Mode.TUNE : ChainPlanner.Mode.KEEP);
+        List<ModelAllocation> settled =
+                models.stream()
+                        .filter(model ->
+                                !model.primary().isEmpty() && model.transition() != POSTPONED)
+                        .toList();
+        settled.forEach(model -> model.orphans().forEach(model::remove));
+        new ReplicaPlanner(settled, roster.all(), chains).addReplicas();
         List<ModelAllocation> uncovered =
-                models.stream().filter(model -> !model.isCovered()).toList();
+                models.stream()
+                        .filter(model -> !model.isCovered() && model.transition() != POSTPONED)
+                        .toList();
         models.stream()
                 .filter(ModelAllocation::isCovered)
                 .forEach(model -> StandbyPlanner.add(model, roster.all(), input));
@@ -273,20 +289,14 @@ public final class Planner {
             if (model.lacksImageChain()) {
                 lackingImageChain.add(model.id());
             }
-            interruptsService |= model.requiresImageSupport() && !new Handover(model).canComplete();
+            interruptsService |=
+                    model.requiresImageSupport()
+                            && (model.transition() == POSTPONED
+                                    || !new Handover(model).canComplete());
         }
         models.forEach(Planner::handOver);
         roster.all().forEach(Planner::trimToMemory);
         return toPlan(uncovered);
-    }
-
-    private boolean refine(int round) {
-        List<ModelAllocation> refinable =
-                models.stream()
-                        .filter(m -> (m.isCovered() || m.shards().isEmpty()) && !m.startsFromDisk())
-                        .toList();
-        return new PlanRefiner(refinable, roster.all(), input.minKvPositions(), input.kvPositions())
-                .refine(round == 0);
     }
 
     /**
@@ -297,9 +307,13 @@ public final class Planner {
         if (model.keepsInitialShards() && model.leavingShards().isEmpty()) {
             return; // No shard is removed.
         }
+        if (model.transition() == RELOAD) {
+            return;
+        }
         Handover handover = new Handover(model);
         boolean settled = model.shards().stream().allMatch(shard -> shard.worker().isReporting());
-        if (!model.isCovered() || (settled && !handover.canComplete())) {
+        if (model.transition() != POSTPONED
+                && (!model.isCovered() || (settled && !handover.canComplete()))) {
             model.releaseLeaving();
             handover = new Handover(model);
         }
@@ -325,7 +339,10 @@ public final class Planner {
             shortfalls.put(model.id(), ShortfallMessages.explain(model, roster.all()));
         }
         keepOfflineAssignments(assignments);
-        return new Plan(assignments, shortfalls);
+        SortedMap<String, Plan.ShortContext> shortContexts = new TreeMap<>();
+        models.forEach(model ->
+                model.shortContext().ifPresent(context -> shortContexts.put(model.id(), context)));
+        return new Plan(assignments, shortfalls, prefetches.byWorker(), shortContexts);
     }
 
     /** Returns the active placement with the planned changes applied. */

@@ -52,32 +52,4 @@ final class Redundancy {
         }
         return count;
     }
-
-    /**
-     * Counts the workers without which there is no chain.
-     *
-     * @param firsts by worker, the grid point at which its span begins; -1 if it has none
-     * @param ends by worker, the grid point at which its span ends
-     * @param last the grid point at which the model ends
-     */
-    static int criticalWorkers(int[] firsts, int[] ends, int last) {
-        int count = 0;
-        for (int lost = 0; lost < firsts.length; lost++) {
-            count += firsts[lost] >= 0 && !hasChainWithout(firsts, ends, last, lost) ? 1 : 0;
-        }
-        return count;
-    }
-
-    private static boolean hasChainWithout(int[] firsts, int[] ends, int last, int lost) {
-        boolean[] reached = new boolean[last + 1];
-        reached[0] = true;
-        for (int point = 0; point < last; point++) {
-            for (int worker = 0; reached[point] && worker < firsts.length; worker++) {
-                if (firsts[worker] == point && worker != lost) {
-                    reached[ends[worker]] = true;
-                }
-            }
-        }
-        return reached[last];
-    }
 }

@@ -2,17 +2,21 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.NavigableSet;
+import java.util.Optional;
 import java.util.TreeSet;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Adds replicas of the spans of covered models. An idle worker gets a span that is a single point
  * of failure, or else the lowest-capacity span it can hold. A span with one holder gets a second
  * one if there is free memory or another span has three, so that losing a worker needs no download.
- * When demand shifts, replicas move from the highest-capacity spans to the lowest.
+ * Workers that are too small for those spans form chains with other split points. When demand
+ * shifts, replicas move from the highest-capacity spans to the lowest.
  */
 final class ReplicaPlanner {
     /**
@@ -26,39 +30,104 @@ final class ReplicaPlanner {
 
     private static final int MAX_TRIES = 32;
 
+    /** The rounds in which a model may get a spare chain with new split points. */
+    private static final int MAX_ROUNDS = 4;
+
     private final List<ModelAllocation> models;
     private final List<WorkerAllocation> workers;
-    private final SpanCapacities capacities;
+    private final ChainPlanner chains;
+    private SpanCapacities capacities;
 
-    ReplicaPlanner(List<ModelAllocation> models, List<WorkerAllocation> workers) {
+    ReplicaPlanner(
+            List<ModelAllocation> models, List<WorkerAllocation> workers, ChainPlanner chains) {
+        this.chains = chains;
         this.models = models;
         this.workers = workers;
         this.capacities = new SpanCapacities(models);
     }
 
-    /** Adds the replicas; {@code localSearch} is whether {@link PlanRefiner} runs afterwards. */
-    void addReplicas(boolean localSearch) {
+    void addReplicas() {
+        for (int round = 0; round < MAX_ROUNDS; round++) {
+            assignIdleWorkers();
+            addSecondReplica();
+            criticalSpans().forEach(this::addSecondReplica);
+            boolean added = false;
+            for (ModelAllocation model : models) {
+                added |= addSpareChain(model);
+            }
+            if (!added) {
+                break;
+            }
+            capacities = new SpanCapacities(models);
+        }
+        rebalance();
+    }
+
+    private void assignIdleWorkers() {
         List<WorkerAllocation> idle =
                 new ArrayList<>(workers.stream().filter(WorkerAllocation::isIdle).toList());
         idle.sort(
                 Comparator.comparingLong((WorkerAllocation l) -> -l.bytesPerSecond())
                         .thenComparingInt(WorkerAllocation::index));
         List<SpanCapacities.Entry> critical = criticalSpans();
-        for (WorkerAllocation worker : idle) {
-            SpanCapacities.Entry entry = takeCriticalSpanFor(worker, critical);
-            if (entry == null) {
-                entry = bottleneckFor(worker, Double.MAX_VALUE);
-            }
-            if (entry != null) {
-                assign(worker, entry);
+        List<Function<WorkerAllocation, SpanCapacities.@Nullable Entry>> choices =
+                List.of(
+                        worker -> firstFitting(worker, critical, true),
+                        worker -> firstFitting(worker, critical, false),
+                        worker ->
+                                worker.hasStoredShards()
+                                        ? firstFitting(worker, capacities.lowestFirst(), true)
+                                        : null,
+                        worker -> bottleneckFor(worker, Double.MAX_VALUE));
+        for (var choice : choices) {
+            for (WorkerAllocation worker : idle) {
+                SpanCapacities.Entry entry = worker.isIdle() ? choice.apply(worker) : null;
+                if (entry != null) {
+                    critical.remove(entry);
+                    assign(worker, entry);
+                }
             }
         }
-        addSecondReplica();
-        // In small pools the layout search moves existing shards instead, with better results.
-        if (!localSearch || !PlanRefiner.isSmallPool(models, workers)) {
-            criticalSpans().forEach(this::addSecondReplica);
-            rebalance();
+    }
+
+    /** Adds spares with other split points, if the model needs them. Returns true if it did. */
+    private boolean addSpareChain(ModelAllocation model) {
+        Span whole = new Span(0, model.blockCount());
+        List<Span> critical =
+                model.spans().stream()
+                        .filter(span -> StandbyPlanner.isCritical(model, span))
+                        .toList();
+        if (critical.isEmpty()) {
+            boolean overloaded =
+                    capacities.lowestFirst().stream()
+                            .takeWhile(entry -> entry.capacity() < 1)
+                            .anyMatch(entry -> capacities.model(entry) == model);
+            return overloaded
+                    && model.spec().demand() > 1
+                    && assignSpare(model, whole, new UndoLog());
         }
+        UndoLog changes = new UndoLog();
+        if (critical.stream().allMatch(span -> assignSpare(model, span, changes))) {
+            return true;
+        }
+        changes.undo();
+        // Replicas of the other spans may hold the workers that a complete second chain needs.
+        model.shards().stream().filter(PlannedShard::isSpare).toList().forEach(changes::evict);
+        if (assignSpare(model, whole, changes)) {
+            return true;
+        }
+        changes.undo();
+        return false;
+    }
+
+    private boolean assignSpare(ModelAllocation model, Span range, UndoLog changes) {
+        Optional<Chain> spare = chains.findSpare(model, range);
+        spare.ifPresent(chain ->
+                chain.stages()
+                        .forEach(stage ->
+                                changes.assign(
+                                        model, stage.worker(), stage.span(), chain.kvCells())));
+        return spare.isPresent();
     }
 
     /** Returns the spans whose only holder is a single point of failure, lowest capacity first. */
@@ -70,12 +139,13 @@ final class ReplicaPlanner {
                         .toList());
     }
 
-    private SpanCapacities.@Nullable Entry takeCriticalSpanFor(
-            WorkerAllocation worker, List<SpanCapacities.Entry> critical) {
-        for (SpanCapacities.Entry entry : critical) {
+    /** Returns the first span that the worker can take; if {@code stored}, without a download. */
+    private SpanCapacities.@Nullable Entry firstFitting(
+            WorkerAllocation worker, Collection<SpanCapacities.Entry> entries, boolean stored) {
+        for (SpanCapacities.Entry entry : entries) {
             ModelAllocation model = capacities.model(entry);
-            if (model.canAssign(worker, entry.span(), model.kvCells())) {
-                critical.remove(entry);
+            if ((!stored || worker.missingBytes(model, entry.span()) == 0)
+                    && model.canAssign(worker, entry.span(), model.kvCells())) {
                 return entry;
             }
         }
@@ -153,7 +223,7 @@ final class ReplicaPlanner {
     private List<PlannedShard> movableReplicas(SpanCapacities.Entry entry) {
         return capacities.model(entry).shards().stream()
                 .filter(shard -> shard.span().equals(entry.span()))
-                .filter(shard -> shard.worker().shards().size() == 1)
+                .filter(shard -> shard.isSpare() && shard.worker().shards().size() == 1)
                 .limit(MAX_TRIES)
                 .toList();
     }
@@ -196,7 +266,7 @@ final class ReplicaPlanner {
                     minCapacity >= 1 && capacities.model(donor).replicaCount(donor.span()) < 3;
             for (PlannedShard shard :
                     keepReplicas ? List.<PlannedShard>of() : movableReplicas(donor)) {
-                if (GapFiller.isReplicated(shard) && tryMove(donor, shard)) {
+                if (shard.model().replicaCount(shard.span()) > 1 && tryMove(donor, shard)) {
                     return true;
                 }
             }

@@ -1,7 +1,9 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -9,33 +11,34 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
  * Chooses the models that get memory, and plans for them. Pinned models come first, then each model
- * of the {@link LoadOrder} that fits beside those before it. A model that must give way while it
- * has running responses is drained first. Pure.
+ * of the {@link LoadOrder} that fits beside those before it, with the context that it has without
+ * them. No context shrinks for another model. A model gives way only once its successor is on the
+ * workers' disks, and is drained first if it has running responses. Pure.
  */
 final class Residency {
     /** Beyond this many unloaded models, only their weights are compared with the memory. */
     private static final int MAX_TRIAL_PLANS = 16;
 
-    /** Added to the quality of a model that needs no download; more than any KV cache size. */
-    private static final int FROM_DISK = 1 << 24;
+    /** How often models are chosen again without those that are being downloaded. */
+    private static final int MAX_ROUNDS = 3;
 
     private final PlanInput input;
     private final LoadOrder order;
-    private final Function<PlanInput, Plan> planner;
     private final long lentBytes;
     private final List<PlanModel> pinned;
-    private final Map<String, PlanModel> byId = new TreeMap<>();
+
+    /** The other models, in the load order. */
+    private final List<PlanModel> onDemand;
 
     /** By model id, why it does not fit even with only the pinned models; empty text if it fits. */
     private final Map<String, String> shortfallsAlone = new TreeMap<>();
 
-    /** By model id, the KV cache that it would get if loaded anew beside only the pinned models. */
-    private final Map<String, Integer> cellsAlone = new TreeMap<>();
+    /** The outcome of each list of models that was tried. */
+    private final Map<List<String>, Map<String, ModelAllocation>> trials = new LinkedHashMap<>();
 
     /**
      * A plan, with a shortfall for each model that no request could load.
@@ -44,121 +47,122 @@ final class Residency {
      */
     record Result(Plan plan, Set<String> draining) {}
 
-    private Residency(PlanInput input, LoadOrder order, Function<PlanInput, Plan> planner) {
+    private Residency(PlanInput input, LoadOrder order) {
         this.input = input;
         this.order = order;
-        this.planner = planner;
         this.lentBytes =
                 input.workers().stream().mapToLong(w -> w.memoryBytes() + w.gpus().bytes()).sum();
+        Map<String, PlanModel> byId = new TreeMap<>();
+        input.models().forEach(model -> byId.put(model.id(), model));
         this.pinned =
                 input.models().stream().filter(m -> !order.models().contains(m.id())).toList();
-        input.models().forEach(model -> byId.put(model.id(), model));
+        this.onDemand = order.models().stream().map(byId::get).filter(Objects::nonNull).toList();
     }
 
-    static Result plan(PlanInput input, LoadOrder order, Function<PlanInput, Plan> planner) {
-        Residency residency = new Residency(input, order, planner);
-        boolean uncontended =
-                order.expired().isEmpty()
-                        && (order.models().isEmpty()
-                                || input.models().size() == 1
-                                || residency.allFit(input));
-        return uncontended ? new Result(planner.apply(input), Set.of()) : residency.plan();
+    static Result plan(PlanInput input, LoadOrder order) {
+        return new Residency(input, order).plan(new Prefetches(input), MAX_ROUNDS);
     }
 
-    private Result plan() {
-        List<String> wanted =
-                order.models().stream().filter(id -> !order.expired().contains(id)).toList();
+    private Result plan(Prefetches prefetches, int rounds) {
+        if (order.expired().isEmpty()
+                && (onDemand.isEmpty() || input.models().size() == 1 || allFit())) {
+            return result(KvCacheSizer.plan(input), input.models(), Set.of(), prefetches);
+        }
+        List<PlanModel> wanted =
+                onDemand.stream().filter(model -> !order.expired().contains(model.id())).toList();
         List<PlanModel> resident = select(wanted);
+        if (rounds > 0
+                && wanted.stream()
+                        .anyMatch(model -> !resident.contains(model) && input.isServed(model))) {
+            List<PlanModel> others = new ArrayList<>(input.models());
+            for (PlanModel model : resident) {
+                if (!order.placed().contains(model.id())
+                        && !input.isServed(model)
+                        && prefetches.add(outcome(resident, model).primary())) {
+                    others.remove(model);
+                }
+            }
+            if (others.size() < input.models().size()) {
+                return new Residency(input.withModels(others), order).plan(prefetches, rounds - 1);
+            }
+        }
         Set<String> draining = new TreeSet<>(order.busy());
         resident.forEach(model -> draining.remove(model.id()));
-        if (!draining.isEmpty()) {
-            // Nothing is loaded or unloaded until the responses have finished.
-            resident =
-                    Stream.concat(
-                                    pinned.stream()
-                                            .filter(model -> order.placed().contains(model.id())),
-                                    wanted.stream()
-                                            .filter(order.placed()::contains)
-                                            .map(this::model))
-                            .toList();
-        }
-        Plan plan = planner.apply(withRoomForAll(input.withModels(resident)));
+        // Nothing is loaded or unloaded until the responses have finished.
+        List<PlanModel> loaded =
+                draining.isEmpty()
+                        ? resident
+                        : Stream.concat(pinned.stream(), wanted.stream())
+                                .filter(model -> order.placed().contains(model.id()))
+                                .toList();
+        return result(KvCacheSizer.plan(input.withModels(loaded)), loaded, draining, prefetches);
+    }
+
+    /** Adds what the plan does not know: the prospects of the models that it leaves out. */
+    private Result result(
+            Plan plan, List<PlanModel> loaded, Set<String> draining, Prefetches prefetches) {
         SortedMap<String, String> shortfalls = new TreeMap<>(plan.shortfalls());
+        SortedMap<String, Plan.ShortContext> shortContexts = new TreeMap<>(plan.shortContexts());
         if (!draining.isEmpty() && !pinned.isEmpty()) {
             // A pinned model that only waits for those responses lacks nothing.
             pinned.forEach(model -> shortfalls.remove(model.id()));
-            shortfalls.putAll(planner.apply(input.withModels(pinned)).shortfalls());
+            shortfalls.putAll(KvCacheSizer.plan(input.withModels(pinned)).shortfalls());
         }
-        for (String id : order.models()) {
-            if (!resident.contains(model(id)) || shortfalls.containsKey(id)) {
+        for (PlanModel model : onDemand) {
+            boolean crowdedOut =
+                    shortfalls.containsKey(model.id()) && loaded.size() > pinned.size() + 1;
+            if (!loaded.contains(model) || crowdedOut) {
                 shortfalls.compute(
-                        id, (_, _) -> shortfallAlone(id).isEmpty() ? null : shortfallAlone(id));
+                        model.id(),
+                        (_, _) -> shortfallAlone(model).isEmpty() ? null : shortfallAlone(model));
+                if (shortfallsAlone.size() <= MAX_TRIAL_PLANS) {
+                    alone(model)
+                            .shortContext()
+                            .ifPresent(context -> shortContexts.put(model.id(), context));
+                }
             }
         }
-        return new Result(new Plan(plan.assignments(), shortfalls), draining);
+        SortedMap<String, List<HeldShard>> downloads = new TreeMap<>(prefetches.byWorker());
+        plan.prefetches()
+                .forEach((worker, shards) ->
+                        downloads.merge(
+                                worker,
+                                shards,
+                                (first, later) ->
+                                        Stream.concat(first.stream(), later.stream()).toList()));
+        return new Result(
+                new Plan(plan.assignments(), shortfalls, downloads, shortContexts), draining);
     }
 
-    private List<PlanModel> select(List<String> wanted) {
+    private List<PlanModel> select(List<PlanModel> wanted) {
         List<PlanModel> resident = pinned;
-        Map<String, Integer> quality = quality(resident);
-        for (String id : wanted) {
-            List<PlanModel> trial = plus(resident, id);
-            boolean first = resident.size() == pinned.size();
-            Map<String, Integer> next = weightsFit(trial) ? quality(trial) : Map.of();
-            int cells = next.getOrDefault(id, 0) % FROM_DISK;
-            boolean mayBeSmall = first || order.placed().contains(id);
-            if (isNoWorse(next, quality)
-                    && (mayBeSmall
-                            ? isLargeEnough(model(id), cells)
-                            : cells >= usefulCells(model(id)))) {
+        for (PlanModel model : wanted) {
+            List<PlanModel> trial = plus(resident, model);
+            if (!weightsFit(trial)) {
+                continue;
+            }
+            if (keepsContext(trial, model) && harmsNone(resident, trial)) {
                 resident = trial;
-                quality = next;
-            } else if (first && cells == 0 && shortfallAlone(id).isEmpty()) {
-                return trial; // Only the planner's local search finds room for it.
+            } else if (resident.size() == pinned.size()
+                    && context(alone(model)) == 0
+                    && shortfallAlone(model).isEmpty()) {
+                return trial; // It fits only with the workers whose hours end soon.
             }
         }
         // A model that has lost a worker keeps its other shards while no model needs their memory.
-        for (String id : wanted) {
-            if (order.placed().contains(id)
-                    && !resident.contains(model(id))
-                    && !shortfallAlone(id).isEmpty()
-                    && isNoWorse(quality(plus(resident, id)), quality)) {
-                resident = plus(resident, id);
+        for (PlanModel model : wanted) {
+            if (order.placed().contains(model.id())
+                    && !resident.contains(model)
+                    && !shortfallAlone(model).isEmpty()
+                    && harmsNone(resident, plus(resident, model))) {
+                resident = plus(resident, model);
             }
         }
         return resident;
     }
 
-    private PlanModel model(String id) {
-        return Objects.requireNonNull(byId.get(id));
-    }
-
-    private List<PlanModel> plus(List<PlanModel> models, String id) {
-        return Stream.concat(models.stream(), Stream.of(model(id))).toList();
-    }
-
-    private int usefulCells(PlanModel model) {
-        return model.usefulPositions(input.kvPositions());
-    }
-
-    /**
-     * False for a KV cache that repairs have left smaller than a new load would make it. Such a
-     * model is unloaded, so that the next request gets a useful cache.
-     */
-    private boolean isLargeEnough(PlanModel model, int cells) {
-        return cells >= usefulCells(model)
-                || pinned.contains(model)
-                || (cells > 0 && cells >= cellsAlone.computeIfAbsent(model.id(), this::planAlone));
-    }
-
-    private int planAlone(String id) {
-        PlanInput alone = input.withModels(plus(pinned, id)).afterUnloading(id);
-        return planner.apply(alone).assignments().values().stream()
-                .flatMap(List::stream)
-                .filter(shard -> shard.modelId().equals(id))
-                .mapToInt(AssignedShard::kvCells)
-                .min()
-                .orElse(0);
+    private static List<PlanModel> plus(List<PlanModel> models, PlanModel model) {
+        return Stream.concat(models.stream(), Stream.of(model)).toList();
     }
 
     /**
@@ -169,90 +173,80 @@ final class Residency {
                         .filter(model -> !pinned.contains(model))
                         .mapToLong(model ->
                                 model.footprint()
-                                        .weightBytes(new Span(0, model.cuts().blockCount())))
+                                        .blockBytes()
+                                        .sum(new Span(0, model.cuts().blockCount())))
                         .sum()
                 <= lentBytes;
     }
 
     /**
-     * Rates how each model is covered if all contexts are shortened to the policy's KV cache. Like
-     * the planner, it does without workers whose hours end soon.
+     * Returns how a model fares among others. Like the planner, it does without stopping workers.
      */
-    private Map<String, Integer> quality(List<PlanModel> models) {
-        Map<String, Integer> quality = new TreeMap<>();
-        Planner.cover(
-                        KvCacheSizer.cap(
-                                input.withModels(models).atScheduledStop(), input.kvPositions()))
-                .forEach((id, model) ->
-                        quality.put(
-                                id,
-                                model.isCovered()
-                                        ? Math.min(model.kvCells(), usefulCells(model(id)))
-                                                + (model.startsFromDisk() ? FROM_DISK : 0)
-                                        : 0));
-        return quality;
+    private ModelAllocation outcome(List<PlanModel> models, PlanModel model) {
+        return Objects.requireNonNull(
+                trials.computeIfAbsent(
+                                models.stream().map(PlanModel::id).toList(),
+                                _ ->
+                                        Planner.foresee(
+                                                KvCacheSizer.cap(
+                                                        input.withModels(models)
+                                                                .atScheduledStop())))
+                        .get(model.id()));
     }
 
-    private static boolean isNoWorse(Map<String, Integer> after, Map<String, Integer> before) {
-        return before.entrySet().stream()
+    private ModelAllocation alone(PlanModel model) {
+        return outcome(plus(pinned, model), model);
+    }
+
+    private int context(ModelAllocation model) {
+        return model.isCovered()
+                ? Math.min(model.kvCells(), model.spec().contextPositions(input.kvPositions()))
+                : 0;
+    }
+
+    /** True if a model gets the context that it has beside only the pinned models. */
+    private boolean keepsContext(List<PlanModel> models, PlanModel model) {
+        int context = context(outcome(models, model));
+        return context == model.contextPositions(input.kvPositions())
+                || (context > 0
+                        && context
+                                >= context(
+                                        pinned.contains(model)
+                                                ? outcome(pinned, model)
+                                                : alone(model)));
+    }
+
+    /** True if no model loses context, or its start without a download, among more models. */
+    private boolean harmsNone(List<PlanModel> models, List<PlanModel> more) {
+        return models.stream()
                 .allMatch(model -> {
-                    int now = after.getOrDefault(model.getKey(), 0);
-                    return now >= model.getValue()
-                            && now % FROM_DISK >= model.getValue() % FROM_DISK;
+                    ModelAllocation before = outcome(models, model);
+                    ModelAllocation after = outcome(more, model);
+                    return context(after) >= context(before)
+                            && (after.startsFromDisk() || !before.startsFromDisk());
                 });
     }
 
-    /** True if every model gets a useful KV cache, or keeps one that cannot be larger. */
-    private boolean allFit(PlanInput trial) {
-        return weightsFit(trial.models())
-                && Planner.cover(KvCacheSizer.cap(trial, Integer.MAX_VALUE)).values().stream()
-                        .allMatch(model ->
-                                model.isCovered()
-                                        && (model.kvCells() >= usefulCells(model.spec())
-                                                || (!model.initialShards().isEmpty()
-                                                        && isLargeEnough(
-                                                                model(model.id()),
-                                                                model.kvCells()))));
+    private boolean allFit() {
+        List<PlanModel> all = input.models();
+        return weightsFit(all) && all.stream().allMatch(model -> keepsContext(all, model));
     }
 
-    /** Halves all contexts, down to the policy's KV cache, while that helps a model to fit. */
-    private PlanInput withRoomForAll(PlanInput selected) {
-        int longest =
-                selected.models().stream()
-                        .mapToInt(model -> model.desiredPositions(input.kvPositions()))
-                        .max()
-                        .orElse(0);
-        for (int positions = longest;
-                positions >= input.kvPositions() && selected.models().size() > 1;
-                positions /= 2) {
-            int limit = positions;
-            PlanInput shorter =
-                    selected.withModels(
-                            selected.models().stream()
-                                    .map(model -> model.withMaxSessionPositions(limit))
-                                    .toList());
-            if (allFit(shorter)) {
-                return shorter;
-            }
-        }
-        return selected;
-    }
-
-    private String shortfallAlone(String id) {
-        if (!shortfallsAlone.containsKey(id)) {
-            List<PlanModel> trial = plus(pinned, id);
+    private String shortfallAlone(PlanModel model) {
+        if (!shortfallsAlone.containsKey(model.id())) {
+            List<PlanModel> trial = plus(pinned, model);
             boolean fits =
                     weightsFit(trial)
                             && (shortfallsAlone.size() >= MAX_TRIAL_PLANS
-                                    || quality(trial).getOrDefault(id, 0) > 0);
+                                    || context(alone(model)) > 0);
             shortfallsAlone.put(
-                    id,
+                    model.id(),
                     fits
                             ? ""
-                            : planner.apply(input.withModels(trial))
+                            : KvCacheSizer.plan(input.withModels(trial))
                                     .shortfalls()
-                                    .getOrDefault(id, ""));
+                                    .getOrDefault(model.id(), ""));
         }
-        return shortfallsAlone.getOrDefault(id, "");
+        return shortfallsAlone.getOrDefault(model.id(), "");
     }
 }

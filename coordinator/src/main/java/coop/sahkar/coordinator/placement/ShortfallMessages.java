@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -10,12 +11,16 @@ import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 
 /** Explains why a model cannot be placed, in messages that name a remedy. */
 final class ShortfallMessages {
 
     private static final String UNPIN_HINT =
             " Or let a pinned model give way, with \"sahkar models unpin NAME\".";
+
+    /** Missing memory is estimated for a chain of at most this many stages. */
+    private static final int TYPICAL_MAX_STAGES = 16;
 
     private ShortfallMessages() {}
 
@@ -110,6 +115,40 @@ final class ShortfallMessages {
                 .neededBytes();
     }
 
+    /** Returns about how much more memory the workers must lend for this KV cache. */
+    static long missingBytes(ModelAllocation model, List<WorkerAllocation> workers, int kvCells) {
+        Cuts cuts = model.spec().cuts();
+        int stages =
+                Math.clamp(
+                        model.primary().isEmpty() ? workers.size() : model.primary().size(),
+                        1,
+                        Math.min(cuts.units(), TYPICAL_MAX_STAGES));
+        long needed =
+                IntStream.range(0, stages)
+                        .mapToLong(stage ->
+                                model.costs()
+                                        .memoryBytes(
+                                                cuts.span(
+                                                        stage * cuts.units() / stages,
+                                                        (stage + 1) * cuts.units() / stages),
+                                                kvCells))
+                        .sum();
+        long room =
+                workers.stream()
+                        .mapToLong(worker ->
+                                worker.memoryBytes()
+                                        - worker.shards().stream()
+                                                .filter(shard ->
+                                                        shard.model() != model && !shard.isSpare())
+                                                .mapToLong(PlannedShard::memoryBytes)
+                                                .sum())
+                        .sum();
+        // With enough in all, the pieces are too small, and one more unit must find room.
+        return needed > room
+                ? needed - room
+                : model.costs().memoryBytes(cuts.span(cuts.units() - 1, cuts.units()), kvCells);
+    }
+
     /** Empty if the workers have enough memory in all. */
     private static Optional<String> memoryMessage(
             ModelAllocation draft, List<WorkerAllocation> workers) {
@@ -137,16 +176,22 @@ final class ShortfallMessages {
         long needed = neededBytes(model);
         long free = workers.stream().mapToLong(worker -> availableBytes(worker, draft)).sum();
         long weights = draft.costs().weightBytes(new Span(0, draft.blockCount()));
-        if (workers.stream().allMatch(worker -> worker.freeDiskBytes() < weights)) {
-            return "%s needs %s of disk space, and no worker can take more than %s. Make room on one, or lend more with --disk."
+        long usable =
+                workers.stream()
+                        .mapToLong(worker ->
+                                Math.min(
+                                        worker.freeDiskBytes(draft), availableBytes(worker, draft)))
+                        .sum();
+        long disk =
+                workers.stream()
+                        .mapToLong(worker -> Math.min(worker.freeDiskBytes(draft), weights))
+                        .sum();
+        if (disk < weights || (usable < free && usable < needed)) {
+            return "%s needs %s of disk space, and the workers can take only %s of it. Make room on their disks, or lend more with --disk."
                     .formatted(
                             model.name(),
                             ByteSizes.formatRoundedUp(weights),
-                            ByteSizes.format(
-                                    workers.stream()
-                                            .mapToLong(WorkerAllocation::freeDiskBytes)
-                                            .max()
-                                            .orElse(0)));
+                            ByteSizes.format(Math.min(disk, usable)));
         }
         long largest =
                 workers.stream().mapToLong(worker -> availableBytes(worker, draft)).max().orElse(0);

@@ -44,7 +44,14 @@ final class StandbyPlanner {
      */
     static void add(ModelAllocation model, List<WorkerAllocation> workers, PlanInput input) {
         boolean served = model.isServed(new Span(0, model.blockCount()));
-        new StandbyPlanner(model, workers, input, served && input.allReporting()).add();
+        new StandbyPlanner(
+                        model,
+                        workers,
+                        input,
+                        served
+                                && input.allReporting()
+                                && model.transition() != ModelAllocation.Transition.POSTPONED)
+                .add();
     }
 
     /**
@@ -135,7 +142,7 @@ final class StandbyPlanner {
 
     /**
      * Prefers a worker that neither is nor becomes a head, then one that already has the shard,
-     * then the fewest shards of the model, then the most free memory.
+     * then the smallest download, then the fewest shards of the model, then the most free memory.
      */
     private Optional<WorkerAllocation> pickWorker(Span span, int cells) {
         return workers.stream()
@@ -144,6 +151,7 @@ final class StandbyPlanner {
                         Comparator.comparing((WorkerAllocation worker) ->
                                         span.isHead() || holdsHead(worker, model))
                                 .thenComparing(worker -> !model.wasAssigned(worker, span, cells))
+                                .thenComparingLong(worker -> worker.missingBytes(model, span))
                                 .thenComparingInt(worker -> worker.shardCount(model))
                                 .thenComparingLong(worker -> -worker.freeBytes())
                                 .thenComparingInt(WorkerAllocation::index));

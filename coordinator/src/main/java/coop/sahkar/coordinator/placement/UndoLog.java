@@ -9,8 +9,9 @@ final class UndoLog {
     private final List<PlannedShard> assigned = new ArrayList<>();
     private final List<PlannedShard> evicted = new ArrayList<>();
 
-    void assign(ModelAllocation model, WorkerAllocation worker, Span span, int kvCells) {
+    PlannedShard assign(ModelAllocation model, WorkerAllocation worker, Span span, int kvCells) {
         assigned.add(model.assign(worker, span, kvCells));
+        return assigned.getLast();
     }
 
     void evict(PlannedShard shard) {

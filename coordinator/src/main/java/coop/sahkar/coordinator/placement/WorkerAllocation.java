@@ -7,9 +7,15 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.LayerBytes;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
+import java.util.SortedSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /** The mutable state of one worker during planning: its assigned shards and remaining memory. */
@@ -20,9 +26,6 @@ final class WorkerAllocation {
     /** Speeds are quantized to this many steps per doubling. */
     private static final int STEPS_PER_DOUBLING = 8;
 
-    /** The share of GPU memory available for weights; the KV cache needs the rest. */
-    private static final double GPU_WEIGHTS_SHARE = 0.8;
-
     /** A canonical order, so that equivalent plans compare equal. */
     static final Comparator<AssignedShard> SHARD_ORDER =
             Comparator.comparing(AssignedShard::modelId).thenComparing(AssignedShard::span);
@@ -30,10 +33,11 @@ final class WorkerAllocation {
     private final PlanWorker worker;
     private final int index;
     private final long bytesPerSecond;
-    private final double gpuWeightBytes;
+
     private final long gpuBytesPerSecond;
     private final List<PlannedShard> shards = new ArrayList<>(2);
     private long freeBytes;
+    private @Nullable Map<String, SortedSet<Span>> stored;
 
     /**
      * Creates a worker with no shards.
@@ -45,7 +49,7 @@ final class WorkerAllocation {
         this.index = index;
         this.freeBytes = memoryBytes();
         this.bytesPerSecond = quantizeSpeed(worker.bytesPerSecond());
-        this.gpuWeightBytes = GPU_WEIGHTS_SHARE * worker.gpus().bytes();
+
         this.gpuBytesPerSecond = quantizeSpeed(worker.gpus().bytesPerSecond());
     }
 
@@ -70,8 +74,8 @@ final class WorkerAllocation {
         return mayHave(Capability.SEVERAL_STAGES);
     }
 
-    boolean hasGpu() {
-        return worker.gpus().bytes() > 0;
+    long gpuBytes() {
+        return worker.gpus().bytes();
     }
 
     KvMode usualKvMode() {
@@ -103,14 +107,15 @@ final class WorkerAllocation {
      * the weights fit there.
      */
     long bytesPerSecond() {
-        return gpuWeightBytes > 0 ? gpuBytesPerSecond : bytesPerSecond;
+        return gpuBytes() > 0 ? gpuBytesPerSecond : bytesPerSecond;
     }
 
-    /** Returns the time to read this many weight bytes, filling GPU memory first. */
-    long readNanos(double weightBytes) {
-        double onGpu = Math.min(weightBytes, gpuWeightBytes);
-        double seconds = (weightBytes - onGpu) / bytesPerSecond;
-        return (long) ((seconds + onGpu / gpuBytesPerSecond) * 1e9);
+    long cpuBytesPerSecond() {
+        return bytesPerSecond;
+    }
+
+    long gpuBytesPerSecond() {
+        return gpuBytesPerSecond;
     }
 
     List<PlannedShard> shards() {
@@ -169,6 +174,18 @@ final class WorkerAllocation {
      * the disk space.
      */
     boolean accepts(ModelAllocation model, Span span) {
+        return mayKeep(model, span) && mayDownload(model, span);
+    }
+
+    /**
+     * The same for a shard that it is already assigned, whose download waits for no absent worker.
+     */
+    boolean mayKeep(ModelAllocation model, Span span) {
+        return canLoad(model.spec()) && accepts(model, span, shards);
+    }
+
+    /** The same for a worker that can load the model, and keeps only the shards {@code beside}. */
+    boolean accepts(ModelAllocation model, Span span, List<PlannedShard> beside) {
         for (AssignedShard failed : worker.failed()) {
             boolean within =
                     span.first() <= failed.span().first() && failed.span().end() <= span.end();
@@ -176,8 +193,7 @@ final class WorkerAllocation {
                 return false;
             }
         }
-        return canLoad(model.spec())
-                && hasDiskSpace(model, span)
+        return hasDiskSpace(model, span, beside)
                 && (!model.requiresImageSupport() || supportsImages(span));
     }
 
@@ -198,25 +214,67 @@ final class WorkerAllocation {
         return !worker.reporting() || worker.traits().has(capability);
     }
 
-    private boolean hasDiskSpace(ModelAllocation model, Span span) {
-        return hasOnDisk(model.id(), span)
-                || model.costs().weightBytes(span) <= freeDiskBytes(model.costs().lazyBytes(span));
+    private boolean hasDiskSpace(ModelAllocation model, Span span, List<PlannedShard> beside) {
+        return model.costs().weightBytes(span)
+                        <= freeDiskBytes(model.costs().lazyBytes(span), beside)
+                || hasOnDisk(model.id(), span);
+    }
+
+    /** False for a download that should wait for an absent worker to return. */
+    boolean mayDownload(ModelAllocation model, Span span) {
+        return switch (model.absence()) {
+            case NONE -> true;
+            case RECENT -> fitsBesideStored(model, span) || missingBytes(model, span) == 0;
+            case BRIEF -> missingBytes(model, span) == 0;
+        };
+    }
+
+    private boolean fitsBesideStored(ModelAllocation model, Span span) {
+        long stored = storedSpans(model.id()).stream().mapToLong(model.costs()::weightBytes).sum();
+        return stored == 0 || diskHolds(stored + model.costs().weightBytes(span));
+    }
+
+    boolean supportsPrefetch() {
+        return worker.traits().has(Capability.PREFETCH);
+    }
+
+    /** True if its disk holds this many bytes of shards. */
+    boolean diskHolds(long bytes) {
+        return worker.diskBytes() == 0 || bytes <= worker.diskBytes();
+    }
+
+    /** Returns the bytes of a span's layers that are in none of its stored shards. */
+    long missingBytes(ModelAllocation model, Span span) {
+        LayerBytes layers = model.spec().footprint().blockBytes();
+        long missing = layers.sum(span);
+        int counted = span.first();
+        for (Span held : storedSpans(model.id())) {
+            int first = Math.max(counted, held.first());
+            int end = Math.min(span.end(), held.end());
+            if (first < end) {
+                missing -= layers.sum(new Span(first, end));
+                counted = end;
+            }
+        }
+        return missing;
     }
 
     /**
-     * Returns the disk space left after its shards; {@code Long.MAX_VALUE} if disk is not the
-     * constraint.
+     * Returns the disk space that other models' shards leave; {@code Long.MAX_VALUE} if disk is not
+     * the constraint.
      */
-    long freeDiskBytes() {
-        return freeDiskBytes(0);
+    long freeDiskBytes(ModelAllocation model) {
+        return freeDiskBytes(
+                model.costs().lazyBytes(new Span(0, model.blockCount())),
+                shards.stream().filter(shard -> shard.model() != model).toList());
     }
 
     /** Loaded weights are on disk too, so a disk that holds memory and tables is no constraint. */
-    private long freeDiskBytes(long newLazyBytes) {
+    private long freeDiskBytes(long newLazyBytes, List<PlannedShard> beside) {
         long disk = worker.diskBytes();
         long used = 0;
         long lazy = newLazyBytes;
-        for (PlannedShard shard : shards) {
+        for (PlannedShard shard : beside) {
             used += shard.model().costs().weightBytes(shard.span());
             lazy += shard.model().costs().lazyBytes(shard.span());
         }
@@ -225,12 +283,25 @@ final class WorkerAllocation {
                 : Math.max(0, disk - used);
     }
 
-    /** Returns the spans of a model that are on its disk. */
-    List<Span> spansOnDisk(String modelId) {
-        return worker.onDisk().stream()
-                .filter(held -> held.modelId().equals(modelId))
-                .map(HeldShard::span)
-                .toList();
+    /** Returns the spans of a model that it serves or has on disk, in order. */
+    SortedSet<Span> storedSpans(String modelId) {
+        if (stored == null) {
+            Map<String, SortedSet<Span>> all = new TreeMap<>();
+            worker.onDisk()
+                    .forEach(held ->
+                            all.computeIfAbsent(held.modelId(), _ -> new TreeSet<>())
+                                    .add(held.span()));
+            worker.serving()
+                    .forEach(shard ->
+                            all.computeIfAbsent(shard.modelId(), _ -> new TreeSet<>())
+                                    .add(shard.span()));
+            stored = all;
+        }
+        return stored.getOrDefault(modelId, Collections.emptySortedSet());
+    }
+
+    boolean hasStoredShards() {
+        return !worker.onDisk().isEmpty();
     }
 
     boolean hasOnDisk(String modelId, Span span) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -8,6 +9,8 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -25,6 +28,11 @@ final class StageOffers {
      * large batches.
      */
     private static final int OTHER_SHARD_WEIGHT = 2;
+
+    /**
+     * Attention over a half-full 8-bit cache takes a CPU this many more reads of a full F16 one.
+     */
+    private static final int QUANTIZED_CACHE_READS = 3;
 
     private StageOffers() {}
 
@@ -89,7 +97,8 @@ final class StageOffers {
                 worker.id(),
                 status.endpointOr(worker.endpoint()),
                 shard.span(),
-                computeMicros(worker, model, shard),
+                computeMicros(worker, status.gpus(), model, shard)
+                        + quantizedCacheMicros(worker, status, model, shard),
                 shard.kvCells(),
                 freePositions(status, shard),
                 weightedSessions(status, shard),
@@ -106,15 +115,42 @@ final class StageOffers {
      * Returns the time per token of a session running alone; contention is priced separately from
      * the session count.
      */
-    private static long computeMicros(WorkerRecord worker, ModelRecord model, ShardStatus shard) {
+    private static long computeMicros(
+            WorkerRecord worker, GpuMemory gpus, ModelRecord model, ShardStatus shard) {
         if (shard.timings().soloDecodeMicros() > 0) {
             return shard.timings().soloDecodeMicros();
         }
-        long speed =
-                worker.decodeBytesPerSecond() > 0
-                        ? worker.decodeBytesPerSecond()
-                        : DEFAULT_BYTES_PER_SECOND;
-        return (long) (1e6 * model.footprint().decodeBytes(shard.span()) / speed);
+
+        long bytes = model.footprint().decodeBytes(shard.span());
+        double onGpu = gpus.bytesPerSecond() > 0 ? Math.min(1, (double) gpus.bytes() / bytes) : 0;
+        double secondsPerByte =
+                (1 - onGpu) / cpuSpeed(worker) + onGpu / Math.max(1, gpus.bytesPerSecond());
+        return (long) (1e6 * bytes * model.experts().activeShare() * secondsPerByte);
+    }
+
+    /**
+     * Returns what an 8-bit KV cache adds on a CPU in a long chat, which short ones do not show.
+     */
+    private static long quantizedCacheMicros(
+            WorkerRecord worker, WorkerPresence status, ModelRecord model, ShardStatus shard) {
+        ModelFootprint footprint = model.footprint();
+        KvMode usual = KvMode.usualFor(status.traits()::has);
+        if (status.gpus().bytes() > 0
+                || footprint.modeFor(shard.span(), shard.kvCells(), worker.memoryBytes(), usual)
+                        == usual) {
+            return 0;
+        }
+        return (long)
+                (1e6
+                        * QUANTIZED_CACHE_READS
+                        * footprint.cacheBytes(shard.span(), shard.kvCells(), usual)
+                        / cpuSpeed(worker));
+    }
+
+    private static long cpuSpeed(WorkerRecord worker) {
+        return worker.decodeBytesPerSecond() > 0
+                ? worker.decodeBytesPerSecond()
+                : DEFAULT_BYTES_PER_SECOND;
     }
 
     private static long freePositions(WorkerPresence status, ShardStatus shard) {

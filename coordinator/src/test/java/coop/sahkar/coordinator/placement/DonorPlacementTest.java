@@ -27,6 +27,7 @@ import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests placement on donors' machines: their hours, their memory formula, and second replicas. */
@@ -396,24 +397,30 @@ class DonorPlacementTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {2, 3, 4})
-    void cpusThatCanSplitAModelUseNoEightBitCache(int count) {
+    @CsvSource({"2, false", "3, false", "4, false", "3, true"})
+    void cpusThatCanSplitAModelUseNoEightBitCache(int count, boolean oneByOne) {
         long lent = needed(KvMode.FULL_Q8);
         PlanWorker[] workers = new PlanWorker[count];
         Arrays.setAll(workers, i -> worker("w" + i, lent, CURRENT));
 
-        Placement placement = settle(Placement.EMPTY, workers);
+        Placement placement =
+                settle(oneByOne ? settle(Placement.EMPTY, workers[0]) : Placement.EMPTY, workers);
 
-        assertThat(placement.assignments().values().stream().flatMap(List::stream))
-                .isNotEmpty()
-                .allMatch(shard -> shard.kvCells() >= SESSION_POSITIONS)
-                .allMatch(shard ->
-                        FOOTPRINT.modeFor(shard.span(), shard.kvCells(), lent) == KvMode.F16);
+        List<Span> exact =
+                placement.assignments().values().stream()
+                        .flatMap(List::stream)
+                        .filter(shard -> shard.kvCells() >= SESSION_POSITIONS)
+                        .filter(shard ->
+                                FOOTPRINT.modeFor(shard.span(), shard.kvCells(), lent)
+                                        == KvMode.F16)
+                        .map(AssignedShard::span)
+                        .toList();
+        assertThat(Chains.minStages(LAYERS, exact)).as("%s", placement).isEqualTo(2);
     }
 
     @Test
     void anOlderWorkerIsPlannedByItsOwnFormulaAndDisplacesNoShard() {
-        PlanWorker current = worker("a", needed(KvMode.Q8), CURRENT);
+        PlanWorker current = worker("a", needed(KvMode.F16), CURRENT);
         Placement before = settle(Placement.EMPTY, current);
         long olderBytes = needed(KvMode.LEGACY) - 1;
 

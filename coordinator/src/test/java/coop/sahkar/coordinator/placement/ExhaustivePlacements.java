@@ -9,10 +9,9 @@ import java.util.SortedMap;
 import java.util.function.Consumer;
 
 /**
- * Enumerates every placement of a small pool and computes its maximum throughput with a linear
- * program: the largest multiple of the demand that it serves for all models at once, with each
- * worker's time shared optimally. In an enumerated placement a worker holds at most one shard per
- * model. A placement passed in may give a worker several, of which a chain uses at most one.
+ * Enumerates every placement of a small pool. In an enumerated placement a worker holds at most one
+ * shard per model. A placement passed in may give a worker several, of which a chain uses at most
+ * one.
  */
 final class ExhaustivePlacements {
     /** A chain encodes a shard as {@code workerIndex * SHARDS + shardIndex}. */
@@ -85,37 +84,24 @@ final class ExhaustivePlacements {
                 .toList();
     }
 
-    /** The multiple of the demand that a placement serves; 0 if a model has no chain. */
-    double throughput(List<List<AssignedShard>> placement) {
+    /** One chat's tokens per second on the first model's best chain; 0 if a model has no chain. */
+    double chatSpeed(List<List<AssignedShard>> placement) {
         List<int[]> chains = new ArrayList<>();
-        List<Integer> models = new ArrayList<>();
-        for (int m = 0; m < input.models().size(); m++) {
-            int before = chains.size();
+        for (int m = input.models().size() - 1; m >= 0; m--) {
+            chains.clear();
             chains(placement, m, 0, new int[0], chains);
-            if (chains.size() == before) {
+            if (chains.isEmpty()) {
                 return 0;
             }
-            while (models.size() < chains.size()) {
-                models.add(m);
-            }
         }
-        int workers = input.workers().size();
-        double[][] a = new double[workers + input.models().size()][chains.size() + 1];
-        double[] b = new double[a.length];
-        for (int w = 0; w < workers; w++) {
-            b[w] = 1;
-        }
-        for (int chain = 0; chain < chains.size(); chain++) {
-            int m = models.get(chain);
-            for (int shard : chains.get(chain)) {
-                a[shard / SHARDS][chain + 1] = seconds(placement, shard);
-            }
-            a[workers + m][chain + 1] = -1;
-            a[workers + m][0] = input.models().get(m).demand();
-        }
-        double[] c = new double[chains.size() + 1];
-        c[0] = 1;
-        return Simplex.maximize(a, b, c);
+        return 1
+                / chains.stream()
+                        .mapToDouble(chain ->
+                                Arrays.stream(chain)
+                                        .mapToDouble(shard -> seconds(placement, shard))
+                                        .sum())
+                        .min()
+                        .orElseThrow();
     }
 
     private void chains(
@@ -142,7 +128,10 @@ final class ExhaustivePlacements {
     private double seconds(List<List<AssignedShard>> placement, int shard) {
         AssignedShard used = placement.get(shard / SHARDS).get(shard % SHARDS);
         WorkerAllocation load = new WorkerAllocation(input.workers().get(shard / SHARDS), 0);
-        return new SpanCosts(model(used).footprint()).tokenNanos(used.span(), load) / 1e9;
+        return new SpanCosts(model(used).footprint())
+                        .time(used.span(), used.kvCells(), load)
+                        .decode()
+                / 1e9;
     }
 
     /** Counts the models that keep a chain after the loss of any one worker. */
@@ -150,15 +139,6 @@ final class ExhaustivePlacements {
         int count = 0;
         for (int m = 0; m < input.models().size(); m++) {
             count += redundant(placement, m) ? 1 : 0;
-        }
-        return count;
-    }
-
-    /** Counts the redundant models that have only the minimum demand. */
-    int redundantAtMinDemand(List<List<AssignedShard>> placement) {
-        int count = 0;
-        for (int m = 0; m < input.models().size(); m++) {
-            count += input.models().get(m).demand() == 1 && redundant(placement, m) ? 1 : 0;
         }
         return count;
     }

@@ -7,7 +7,9 @@ import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
@@ -35,7 +37,18 @@ class GpuAndDraftMemoryTest {
         long blocks = COSTS.weightBytes(new Span(1, 3));
         PlanWorker withGpu =
                 PlannerTest.worker("a", 100 * SPEED, SPEED / 4)
-                        .withGpus(new GpuMemory(blocks * 5 / 4, 40 * SPEED));
+                        .withGpus(
+                                new GpuMemory(
+                                        blocks
+                                                + SIX.footprint()
+                                                        .cacheBytes(
+                                                                new Span(1, 3), KV, KvMode.LEGACY)
+                                                + SIX.footprint()
+                                                        .computeBytes(
+                                                                new Span(1, 3),
+                                                                KV,
+                                                                ShardBuffers.MAX_ROWS),
+                                        40 * SPEED));
         PlanWorker plain = PlannerTest.worker("b", 100 * SPEED, 4 * SPEED);
         Plan plan = plan(IN_TWO, withGpu, plain);
         assertThat(plan.assignments().values())

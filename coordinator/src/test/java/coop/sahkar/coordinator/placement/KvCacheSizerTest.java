@@ -10,7 +10,6 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
-import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.stream.Stream;
@@ -19,14 +18,7 @@ import org.junit.jupiter.api.Test;
 /** KV caches take unused memory, and give it back. */
 class KvCacheSizerTest {
     private static final long MB = 1_000_000;
-    private static final int MAX_STEPS = 12;
-
-    private Placement current = Placement.EMPTY;
-    private int kvPositions = 16_384;
-    private List<String> withOwnContext = List.of();
-
-    /** The placements that the last {@link #settle} went through. */
-    private final List<Placement> steps = new ArrayList<>();
+    private final PlannedPool pool = new PlannedPool(Distances.NONE);
 
     /** Has 360 MB of weights, and 671 MB of KV cache per 16,384 cells. */
     private static PlanModel model(String name, int minStages, int sessionPositions) {
@@ -63,22 +55,8 @@ class KvCacheSizerTest {
     }
 
     private void settle(List<PlanWorker> workers, PlanModel... models) {
-        steps.clear();
-        while (steps.size() < MAX_STEPS) {
-            List<PlanWorker> serving =
-                    workers.stream().map(w -> w.serving(current.of(w.id()))).toList();
-            PlanInput input = new PlanInput(serving, List.of(models), current, kvPositions, 256);
-            Plan plan = KvCacheSizer.plan(input, withOwnContext);
-            if (plan.assignments().equals(current.assignments())) {
-                assertThat(plan.shortfalls()).isEmpty();
-                return;
-            }
-            current =
-                    new Placement(
-                            current.generation() + 1, current.generation(), plan.assignments());
-            steps.add(current);
-        }
-        throw new AssertionError("the placement does not converge: " + steps);
+        pool.models = List.of(models);
+        assertThat(pool.settle(workers).plan.shortfalls()).isEmpty();
     }
 
     private static List<Integer> cells(Placement placement) {
@@ -91,51 +69,53 @@ class KvCacheSizerTest {
     @Test
     void freeMemoryHoldsFourLongestSessions() {
         settle(workers(32_000, "a"), model("m", 0, 65_536));
-        assertThat(cells(current)).containsExactly(262_144);
+        assertThat(cells(pool.placement)).containsExactly(262_144);
     }
 
     @Test
     void asMuchAgainStaysFreeForThePrefixCache() {
         settle(workers(13_000, "a"), model("m", 0, 65_536));
-        assertThat(cells(current)).containsExactly(131_072);
+        assertThat(cells(pool.placement)).containsExactly(131_072);
     }
 
     @Test
     void aLoweredPolicySizeIsRespected() {
-        kvPositions = 8192;
+        pool.kvPositions = 8192;
         settle(workers(32_000, "a"), model("m", 0, 8192));
-        assertThat(cells(current)).containsExactly(8192);
+        assertThat(cells(pool.placement)).containsExactly(8192);
     }
 
     @Test
     void secondReplicasGetTheirMemoryWithoutAReload() {
         for (int megabytes = 1000; megabytes <= 8000; megabytes += 250) {
-            current = Placement.EMPTY;
+            pool.placement = Placement.EMPTY;
             settle(workers(megabytes, "a", "b", "c"), model("m", 3, 16_384));
-            assertThat(cells(current)).as("%d MB", megabytes).hasSize(6);
-            steps.getFirst()
+            assertThat(cells(pool.placement)).as("%d MB", megabytes).hasSize(6);
+            pool.steps
+                    .getFirst()
                     .assignments()
-                    .forEach((worker, first) -> assertThat(current.of(worker)).containsAll(first));
+                    .forEach((worker, first) ->
+                            assertThat(pool.placement.of(worker)).containsAll(first));
         }
-        assertThat(cells(current)).contains(65_536);
+        assertThat(cells(pool.placement)).contains(65_536);
     }
 
     @Test
     void laterModelsTakeTheMemoryBack() {
         List<PlanWorker> one = workers(3900, "a");
         settle(one, model("m", 0, 8192));
-        assertThat(cells(current)).containsExactly(32_768);
+        assertThat(cells(pool.placement)).containsExactly(32_768);
 
         settle(one, model("m", 0, 8192), model("n", 0, 8192), model("o", 0, 8192));
 
-        assertThat(cells(current)).containsExactly(16_384, 16_384, 16_384);
+        assertThat(cells(pool.placement)).containsExactly(16_384, 16_384, 16_384);
     }
 
     @Test
     void replicasGiveMemoryBackOneAtATime() {
         List<PlanWorker> two = workers(3900, "a", "b");
         settle(two, model("m", 0, 8192));
-        assertThat(cells(current)).containsExactly(32_768, 32_768);
+        assertThat(cells(pool.placement)).containsExactly(32_768, 32_768);
 
         settle(
                 two,
@@ -144,34 +124,30 @@ class KvCacheSizerTest {
                 model("o", 2, 8192),
                 model("p", 2, 8192));
 
-        assertThat(cells(steps.getFirst())).containsOnlyOnce(32_768);
-        assertThat(cells(current)).doesNotContain(32_768);
+        assertThat(cells(pool.steps.getFirst())).containsOnlyOnce(32_768);
+        assertThat(cells(pool.placement)).doesNotContain(32_768);
     }
 
     @Test
-    void aLongContextYieldsToAModelThatWouldNotFit() {
+    void noContextShrinksForAnotherModel() {
         List<PlanWorker> one = workers(3500, "a");
         settle(one, model("m", 0, 65_536));
-        assertThat(cells(current)).containsExactly(65_536);
+        Placement before = pool.placement;
 
-        settle(one, model("m", 0, 65_536), model("n", 0, 8192));
+        pool.models = List.of(model("m", 0, 65_536), model("n", 0, 8192));
 
-        assertThat(cells(current)).containsExactly(32_768, 16_384);
+        assertThat(pool.settle(one).plan.shortfalls()).containsOnlyKeys("n");
+        assertThat(pool.placement).isEqualTo(before);
+        assertThat(cells(before)).containsExactly(65_536);
     }
 
     @Test
     void aRaisedContextReloadsOneReplicaAtATime() {
         List<PlanWorker> two = workers(2500, "a", "b");
         settle(two, model("m", 0, 4096));
-        settle(two, model("m", 0, 65_536));
-        assertThat(cells(current))
-                .as("without the model's own setting")
-                .containsExactly(16_384, 16_384);
+        settle(two, model("m", 0, 32_768));
 
-        withOwnContext = List.of("m");
-        settle(two, model("m", 0, 65_536));
-
-        assertThat(steps)
+        assertThat(pool.steps)
                 .map(KvCacheSizerTest::cells)
                 .containsExactly(List.of(32_768, 16_384), List.of(32_768, 32_768));
     }

@@ -10,23 +10,14 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
-import java.util.OptionalDouble;
 import java.util.Random;
 import java.util.TreeMap;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/**
- * Compares plans for small pools with the best possible placement. Once a model's demand is met,
- * the planner prefers surviving the loss of any one worker to throughput. A plan is therefore
- * compared with the fastest placement that is redundant for as many models as the plan is, or as
- * any placement can be if that is fewer. If no placement is redundant for any model, that is the
- * fastest of all.
- */
+/** Compares plans for small pools with every possible placement. */
 @StricterInCampaign
 class OptimumTest {
     private static final long MB = 1_000_000;
@@ -34,93 +25,35 @@ class OptimumTest {
     private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 300 : 20;
     private static final int MAX_STEPS = 8;
 
-    /** The share of the optimum in every pool with one model, and in 99 % of those with two. */
-    private static final double MIN_SHARE = 0.85;
-
-    /**
-     * The share in every pool with two models. The optimum counts only the worst-served model,
-     * whereas the planner also counts the other. And the optimum may give two workers opposite
-     * priorities, whereas the planner's estimate shifts the time of all workers in one direction.
-     */
-    private static final double MIN_SHARE_WITH_TIME_SHARING = 0.8;
-
-    private static final double MIN_MEAN_SHARE = 0.98;
-
-    /**
-     * The planner only approximates time sharing, so it may judge a barely sufficient placement
-     * insufficient.
-     */
-    private static final double DEMAND_MARGIN = 1.15;
-
-    @Test
-    void theLinearProgramIsRight() {
-        double[][] a = {{1, 0}, {0, 2}, {3, 2}};
-        assertThat(Simplex.maximize(a, new double[] {4, 12, 18}, new double[] {3, 5}))
-                .isEqualTo(36);
-    }
+    private static final double MIN_SHARE = 0.9;
 
     @ParameterizedTest
     @CsvSource({"1,2,5", "1,3,4", "1,4,3", "2,2,3", "2,3,2"})
-    void servesNearlyWhatTheBestPlacementServes(int models, int workers, int units) {
-        List<Double> shares = new ArrayList<>();
+    void servesEveryModelThatFitsAndTheFirstNearlyAsFastAsPossible(
+            int models, int workers, int units) {
         for (int seed = 0; seed < SEEDS; seed++) {
-            OptionalDouble share = shareOfOptimum(seed, models, workers, units);
-            if (share.isPresent()) {
-                assertThat(share.getAsDouble())
-                        .as("seed %d", seed)
-                        .isGreaterThanOrEqualTo(
-                                models == 1 ? MIN_SHARE : MIN_SHARE_WITH_TIME_SHARING);
-                shares.add(Math.min(1, share.getAsDouble()));
-            }
-        }
-        assertThat(shares)
-                .filteredOn(share -> share < MIN_SHARE)
-                .hasSizeLessThanOrEqualTo(SEEDS / 100);
-        assertThat(shares.stream().mapToDouble(share -> share).average().orElseThrow())
-                .isGreaterThanOrEqualTo(MIN_MEAN_SHARE);
-    }
+            PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
+            ExhaustivePlacements all = new ExhaustivePlacements(input);
+            Plan plan = converge(input, new long[1]);
+            List<List<AssignedShard>> planned = all.of(plan.assignments());
+            double speed = all.chatSpeed(planned);
+            double[] best = {0};
+            int[] redundant = {0};
+            all.forEach(p -> {
+                best[0] = Math.max(best[0], all.chatSpeed(p));
+                if (models == 1 && all.chatSpeed(p) == speed) {
+                    redundant[0] = Math.max(redundant[0], all.redundant(p));
+                }
+            });
 
-    /** In the best placement, a shard that is not its model's bottleneck leaves time to another. */
-    @ParameterizedTest
-    @CsvSource({"73,2,3", "167,2,3", "71,3,2"})
-    void givesTheIdleTimeOfAShardToAnotherModel(int seed, int workers, int units) {
-        assertThat(shareOfOptimum(seed, 2, workers, units).orElseThrow()).isGreaterThan(0.88);
-    }
-
-    /**
-     * Checks a plan's coverage and redundancy, and returns its throughput relative to the best
-     * comparable placement; empty if no placement covers all models.
-     */
-    private static OptionalDouble shareOfOptimum(int seed, int models, int workers, int units) {
-        PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
-        ExhaustivePlacements all = new ExhaustivePlacements(input);
-        // Maximum throughput, indexed by the number of redundant models.
-        double[] best = new double[models + 1];
-        int[] promised = {0};
-        all.forEach(p -> {
-            double served = all.throughput(p);
-            if (served > 0) {
-                int redundant = all.redundant(p);
-                best[redundant] = Math.max(best[redundant], served);
-                int due = served >= DEMAND_MARGIN ? redundant : all.redundantAtMinDemand(p);
-                promised[0] = Math.max(promised[0], due);
-            }
-        });
-        Plan plan = Planner.plan(input);
-        List<List<AssignedShard>> planned = all.of(plan.assignments());
-        boolean possible = Arrays.stream(best).anyMatch(served -> served > 0);
-        assertThat(plan.shortfalls().isEmpty()).as("seed %d", seed).isEqualTo(possible);
-        if (!possible) {
-            return OptionalDouble.empty();
+            assertThat(plan.shortfalls().isEmpty()).as("seed %d", seed).isEqualTo(best[0] > 0);
+            assertThat(speed)
+                    .as("seed %d: %s", seed, plan)
+                    .isGreaterThanOrEqualTo(MIN_SHARE * best[0]);
+            assertThat(all.redundant(planned))
+                    .as("seed %d: %s", seed, plan)
+                    .isGreaterThanOrEqualTo(redundant[0]);
         }
-        int redundant = all.redundant(planned);
-        assertThat(redundant).as("seed %d: %s", seed, plan).isGreaterThanOrEqualTo(promised[0]);
-        int comparable = redundant;
-        while (best[comparable] == 0) {
-            comparable--;
-        }
-        double max = Arrays.stream(best, comparable, best.length).max().orElseThrow();
-        return OptionalDouble.of(all.throughput(planned) / max);
     }
 
     @ParameterizedTest
@@ -143,13 +76,13 @@ class OptimumTest {
                 continue;
             }
             List<List<AssignedShard>> planned = all.of(plan.assignments());
-            double served = all.throughput(planned);
+            double served = all.chatSpeed(planned);
             int redundant = all.redundant(planned);
             long[] min = {all.bytesToFetch(planned)};
             all.forEach(p -> {
                 if (all.bytesToFetch(p) < min[0]
                         && all.redundant(p) >= redundant
-                        && all.throughput(p) >= served * 0.999) {
+                        && all.chatSpeed(p) >= served * 0.999) {
                     min[0] = all.bytesToFetch(p);
                 }
             });

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.List;
@@ -34,7 +35,17 @@ class PlacedMemoryTest {
                         new Placement(1, 0, placed),
                         new TreeMap<>(),
                         List.of());
-        SpanCosts costs = new SpanCosts(model.footprint(), 0, List.of(KvMode.F16));
+        SpanCosts costs =
+                new SpanCosts(
+                        PlanModel.candidate(
+                                "m",
+                                model.footprint(),
+                                model.manifest().cuts(),
+                                LlamaRelease.B4916,
+                                "",
+                                1,
+                                model.experts()),
+                        List.of(KvMode.F16));
         assertThat(PlacedMemory.byModel(state))
                 .containsExactly(
                         Map.entry(

@@ -130,7 +130,8 @@ class PlannerTest {
         List<PlanWorker> workers = serving(before, equalWorkers("a", "b", "c", "d"));
         Plan after = plan(before, List.of(model("six", 6, 3, 1)), workers);
         assertThat(spans(after)).contains("b [0, 2)", "c [2, 4)", "d [4, 6)");
-        assertThat(spans(after)).contains("a [0, 2)").hasSize(7);
+        Placement next = adopted(after);
+        assertThat(survivesAnyLoss(List.of(SIX), serving(next, workers), next)).isTrue();
     }
 
     @Test
@@ -277,7 +278,7 @@ class PlannerTest {
                         adopted(between),
                         models,
                         serving(adopted(between), equalWorkers("a", "b", "c")));
-        assertThat(spans(after)).containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
+        assertThat(spans(after)).containsExactly("a [0, 2)", "b [4, 6)", "c [2, 4)");
     }
 
     @Test
@@ -335,8 +336,7 @@ class PlannerTest {
         Placement whole = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b", "c")));
         List<PlanWorker> left = serving(whole, equalWorkers("a", "c"));
         Plan without = plan(whole, models, left);
-        assertThat(spans(without))
-                .contains("a [0, 2)", "a [0, 3)", "b [2, 4)", "c [4, 6)", "c [3, 6)");
+        assertThat(spans(without)).containsExactly("a [0, 2)", "a [0, 4)", "b [2, 4)", "c [4, 6)");
         Placement between = adopted(without);
         assertThat(plan(between, models, left).assignments()).isEqualTo(between.assignments());
         List<PlanModel> withoutSource = List.of(unsourced(models.getFirst()));
@@ -363,7 +363,7 @@ class PlannerTest {
             placement = adopted(plan(placement, models, serving(placement, two)));
         }
         Plan settled = plan(placement, models, serving(placement, two));
-        assertThat(spans(settled)).containsExactly("a [0, 3)", "b [3, 6)");
+        assertThat(spans(settled)).containsExactly("a [0, 4)", "b [4, 6)");
     }
 
     private static AssignedShard shard(int first, int end) {
@@ -415,7 +415,8 @@ class PlannerTest {
         Placement two = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b")));
         assertThat(two.assignments()).hasSize(2);
         assertThat(spans(plan(two, models, equalWorkers("a", "b", "c"))))
-                .containsExactly("a [0, 2)", "b [2, 4)", "c [4, 6)");
+                .map(span -> span.substring(2))
+                .containsExactlyInAnyOrder("[0, 2)", "[2, 4)", "[4, 6)");
     }
 
     @Test

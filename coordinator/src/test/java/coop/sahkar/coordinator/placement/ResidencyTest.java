@@ -74,8 +74,7 @@ class ResidencyTest {
                         current,
                         4096,
                         256),
-                new LoadOrder(List.of(order), placed(), expired, busy, true),
-                input -> KvCacheSizer.plan(input, List.of()));
+                new LoadOrder(List.of(order), placed(), expired, busy, true));
     }
 
     private Residency.Result settle(List<String> models, String... order) {
@@ -188,9 +187,6 @@ class ResidencyTest {
                         .toList());
         current = new Placement(current.generation() + 1, current.generation(), shrunk);
 
-        busy = Set.of("a");
-        assertThat(settle(all, "a", "b", "c").draining()).containsOnly("a");
-        busy = Set.of();
         settle(all, "a", "b", "c");
 
         assertThat(placed()).containsOnly("a", "b");

@@ -74,10 +74,17 @@ class SecondReplicasTest {
     }
 
     @Test
-    void secondReplicasTakePriorityOverTheLongestSession() {
-        Plan plan = settled(LONG, workers(880, "a", "b", "c", "d", "e"));
-        assertThat(holders(plan)).hasSize(3).allSatisfy((_, ids) -> assertThat(ids).hasSize(2));
-        assertThat(cells(plan)).contains(16_384).doesNotContain(32_768);
+    void theWantedContextTakesPriorityOverSecondReplicas() {
+        Placement placement =
+                PlannerTest.adopted(settled(LONG, workers(880, "a", "b", "c", "d", "e")));
+
+        assertThat(
+                        placement.assignments().values().stream()
+                                .flatMap(List::stream)
+                                .filter(shard -> shard.kvCells() == 32_768)
+                                .map(AssignedShard::span)
+                                .toList())
+                .matches(spans -> Chains.minStages(32, List.copyOf(spans)) > 0);
     }
 
     private static List<Integer> cells(Plan plan) {

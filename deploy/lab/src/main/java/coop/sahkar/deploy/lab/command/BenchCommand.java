@@ -198,7 +198,7 @@ final class BenchCommand extends Subcommand {
     @Option(
             names = "--mechanisms",
             description =
-                    "Measure the JIT warm-up, the planner's local search and the boundary log on disk instead, each with and without.")
+                    "Measure the JIT warm-up and the boundary log on disk instead, each with and without.")
     private boolean mechanisms;
 
     @Option(

@@ -1,9 +1,11 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
+import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Span;
@@ -13,11 +15,11 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * Checks that a model which the coordinator knows to be usable stays usable while a new placement
- * takes effect.
+ * takes effect, or at least waits for no download.
  */
 final class MakeBeforeBreak {
     private static final int MAX_CHARS_SHOWN = 2000;
@@ -98,7 +100,14 @@ final class MakeBeforeBreak {
         final Holders allServing = new Holders();
         final Holders allRetained = new Holders();
         final Holders assigned = new Holders();
+
+        /** The assigned shards that need no download. */
+        final Holders stored = new Holders();
+
         boolean onlyDrainingRemoved = true;
+
+        /** Whether a worker gets a new shard in place of one that it serves. */
+        boolean reloads;
     }
 
     /**
@@ -129,8 +138,13 @@ final class MakeBeforeBreak {
         for (ShardStatus shard : worker.shards()) {
             Model model = models.get(shard.modelId());
             if (model != null && shard.serving() && contains(oldShards, shard)) {
-                boolean retained =
-                        contains(newShards, shard) || yieldsMemory(shard, oldShards, newShards);
+                boolean retained = contains(newShards, shard);
+                model.reloads |=
+                        !retained
+                                && newShards.stream()
+                                        .anyMatch(other ->
+                                                other.modelId().equals(shard.modelId())
+                                                        && !oldShards.contains(other));
                 count(model, shard.span(), worker.workerId(), draining, retained);
             }
         }
@@ -139,32 +153,26 @@ final class MakeBeforeBreak {
             Model model = models.get(shard.modelId());
             if (model != null) {
                 model.assigned.add(shard.span(), worker.workerId());
+                if (isStored(worker, shard)) {
+                    model.stored.add(shard.span(), worker.workerId());
+                }
             }
         }
     }
 
-    /**
-     * True if a span's only replica reloads with a smaller KV cache, to make room for another
-     * model.
-     */
-    private boolean yieldsMemory(
-            ShardStatus shard, List<AssignedShard> oldShards, List<AssignedShard> newShards) {
-        Predicate<AssignedShard> sameSpan =
-                other ->
-                        other.modelId().equals(shard.modelId())
-                                && other.span().equals(shard.span());
-        return newShards.stream()
-                        .filter(sameSpan)
-                        .anyMatch(same -> same.kvCells() < shard.kvCells())
-                && newShards.stream()
-                        .anyMatch(other ->
-                                !other.modelId().equals(shard.modelId())
-                                        && !oldShards.contains(other))
-                && next.assignments().values().stream()
-                                .flatMap(List::stream)
-                                .filter(sameSpan)
-                                .count()
-                        == 1;
+    private static boolean isStored(WorkerPresence worker, AssignedShard shard) {
+        List<Span> spans =
+                Stream.concat(
+                                worker.onDisk().stream(),
+                                worker.shards().stream()
+                                        .filter(ShardStatus::serving)
+                                        .map(status ->
+                                                new HeldShard(status.modelId(), status.span())))
+                        .filter(held -> held.modelId().equals(shard.modelId()))
+                        .map(HeldShard::span)
+                        .toList();
+        return Coverage.missing(shard.span().end(), spans).stream()
+                .noneMatch(shard.span()::overlaps);
     }
 
     private static void count(
@@ -183,6 +191,11 @@ final class MakeBeforeBreak {
     }
 
     private void check(String id, Model model) {
+        if (model.reloads
+                && hasChain(id, model.stored)
+                && breaks(id, model.serving, model.retained)) {
+            return; // It stops only for a load.
+        }
         if (breaks(id, model.serving, model.retained)) {
             throw violation("breaks %s before its replacement is made", id, model.retained);
         }

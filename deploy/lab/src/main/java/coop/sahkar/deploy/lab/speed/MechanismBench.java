@@ -1,20 +1,9 @@
 package coop.sahkar.deploy.lab.speed;
 
-import coop.sahkar.coordinator.liveness.WorkerTraits;
-import coop.sahkar.coordinator.placement.PlanInput;
-import coop.sahkar.coordinator.placement.PlanModel;
-import coop.sahkar.coordinator.placement.PlanWorker;
-import coop.sahkar.coordinator.placement.Planner;
-import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.gguf.ModelSizes;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.HiddenCodec;
-import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.proto.Span;
-import coop.sahkar.proto.memory.KvMode;
-import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
 import coop.sahkar.worker.boundarylog.LogBudget;
 import coop.sahkar.worker.boundarylog.LogStorage;
@@ -27,17 +16,14 @@ import java.lang.management.ManagementFactory;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.Random;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 
 /**
- * Measures the JIT warm-up, the planner's local search and the boundary log on disk, each with and
- * without the mechanism. All figures are counts, planned throughput or CPU time, so other load on
- * the machine has little effect on them.
+ * Measures the JIT warm-up and the boundary log on disk, each with and without the mechanism. All
+ * figures are counts or CPU time, so other load on the machine has little effect on them.
  */
 public final class MechanismBench {
     private static final LongSupplier CPU_NANOS =
@@ -48,12 +34,6 @@ public final class MechanismBench {
 
     private static final int OUTPUT_TOKENS = 8;
     private static final int MODEL_POSITIONS = 256;
-
-    private static final int POOLS = 100;
-    private static final int MIN_WORKERS = 2;
-    private static final int MAX_WORKERS = 8;
-    private static final int KV_POSITIONS = 4096;
-    private static final long GIGA = 1_000_000_000L;
 
     private static final int SESSIONS = 8;
     private static final int SESSION_POSITIONS = 2048;
@@ -99,10 +79,8 @@ public final class MechanismBench {
         try (BaselineModel model = new BaselineModel(library, file, 1, MODEL_POSITIONS)) {
             model.warmUp();
             List<Comparison> comparisons =
-                    List.of(
-                            jitWarmUp(),
-                            localSearch(sizes),
-                            logOnDisk(sizes.footprint().buffers().width()));
+                    List.of(jitWarmUp(), logOnDisk(sizes.footprint().buffers().width()));
+
             long startNanos = CPU_NANOS.getAsLong();
             var _ = model.prefill(new int[PROMPT_TOKENS]);
             long prefilledNanos = CPU_NANOS.getAsLong();
@@ -124,54 +102,6 @@ public final class MechanismBench {
                 "CPU ms outside llama.cpp, first %d tokens".formatted(cold.tokens()),
                 warm.nanos() / 1e6,
                 cold.nanos() / 1e6);
-    }
-
-    /** Plans the model on seeded random pools. A pool without a route counts as 0 tokens/s. */
-    static Comparison localSearch(ModelSizes sizes) {
-        Random random = new Random(1);
-        double with = 0;
-        double without = 0;
-        for (int i = 0; i < POOLS; i++) {
-            PlanInput pool = randomPool(planModel(sizes), random);
-            with += Planner.plannedThroughput(pool, true);
-            without += Planner.plannedThroughput(pool, false);
-        }
-        return new Comparison(
-                "local search",
-                "tokens/s of the first plan, mean of %d pools".formatted(POOLS),
-                with / POOLS,
-                without / POOLS);
-    }
-
-    private static PlanModel planModel(ModelSizes sizes) {
-
-        return new PlanModel(
-                "model",
-                "model",
-                sizes.footprint(),
-                sizes.splitPoints(),
-                LlamaRelease.B4916,
-                0,
-                true,
-                1);
-    }
-
-    /** Each worker has 30 to 130 % of the memory that the model needs, and reads 5 to 50 GB/s. */
-    private static PlanInput randomPool(PlanModel model, Random random) {
-        ModelFootprint footprint = model.footprint();
-        long modelBytes =
-                footprint.memoryBytes(
-                        new Span(0, footprint.blockCount()), KV_POSITIONS, KvMode.LEGACY);
-        int size = random.nextInt(MIN_WORKERS, MAX_WORKERS + 1);
-        List<PlanWorker> workers = new ArrayList<>();
-        for (int i = 0; i < size; i++) {
-            long memory = (long) (modelBytes * random.nextDouble(0.3, 1.3));
-            long speed = random.nextLong(5 * GIGA, 50 * GIGA);
-            workers.add(
-                    new PlanWorker("w" + i, memory, speed, LlamaRelease.B4916)
-                            .withTraits(WorkerTraits.of(Capability.SEVERAL_STAGES)));
-        }
-        return new PlanInput(workers, List.of(model), Placement.EMPTY, KV_POSITIONS, KV_POSITIONS);
     }
 
     /**

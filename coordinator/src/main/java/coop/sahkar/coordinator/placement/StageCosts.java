@@ -1,0 +1,220 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Span;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Prices the stages of one model's next chain, in nanoseconds per token. Downloads, reloads and
+ * displaced spares are penalties, each a share of the token's time. Valid until a shard changes.
+ */
+final class StageCosts {
+    /** The penalties of a fast model are based on this time, so that they outweigh noise. */
+    private static final double MIN_REFERENCE_NANOS = 20e6;
+
+    /** The penalty for downloading the whole model while it is served. */
+    private static final double FETCH_PENALTY = 0.02;
+
+    /** The same where the fewest bytes must win. */
+    private static final double URGENT_FETCH_PENALTY = 100;
+
+    /** Loading a layer from disk costs this share of its download. */
+    private static final double LOAD_SHARE = 0.05;
+
+    /** The share of an assigned shard's download that is assumed to remain. */
+    private static final double STARTED_SHARE = 0.5;
+
+    /** The penalty for each stage, which is one more worker that can fail. */
+    private static final double STAGE_PENALTY = 0.002;
+
+    /** The penalty for displacing another model's spare, or for sharing a worker with one. */
+    private static final double SHARING_PENALTY = 0.01;
+
+    /**
+     * The weight of an even load. It pipelines prompts better, and costs a chat a few percent at
+     * most.
+     */
+    private static final double BALANCE_WEIGHT = 0.1;
+
+    /** What a chain is for. */
+    enum Purpose {
+        /** The model is not served, so the fewest bytes to download win. */
+        SERVE,
+        /** The model is served meanwhile, so speed wins. */
+        IMPROVE,
+        /** A spare on workers without a shard of the model; it displaces nothing. */
+        SPARE
+    }
+
+    private final ModelAllocation model;
+    private final int kvCells;
+    private final Purpose purpose;
+    private final Distances distances;
+    private final double referenceNanos;
+    private final double nanosPerFetchedByte;
+    private final Map<WorkerAllocation, Offer> offers = new LinkedHashMap<>();
+    private final Map<Long, Double> hops = new LinkedHashMap<>();
+
+    /**
+     * The price of one stage.
+     *
+     * @param cost what it adds to a chain's cost
+     * @param splitCost what decides where the boundaries between given workers lie
+     */
+    record Price(double cost, double splitCost) {}
+
+    /**
+     * Creates the prices.
+     *
+     * @param tokenNanos roughly the time of one token
+     */
+    StageCosts(
+            ModelAllocation model,
+            int kvCells,
+            Distances distances,
+            double tokenNanos,
+            Purpose purpose) {
+        this.purpose = purpose;
+        this.model = model;
+        this.kvCells = kvCells;
+        this.distances = distances;
+        this.referenceNanos = Math.max(MIN_REFERENCE_NANOS, tokenNanos);
+        long layerBytes =
+                model.spec().footprint().blockBytes().sum(new Span(0, model.blockCount()));
+        this.nanosPerFetchedByte =
+                referenceNanos
+                        * (purpose == Purpose.IMPROVE ? FETCH_PENALTY : URGENT_FETCH_PENALTY)
+                        / Math.max(1, layerBytes);
+    }
+
+    ModelAllocation model() {
+        return model;
+    }
+
+    int kvCells() {
+        return kvCells;
+    }
+
+    double nanosPerFetchedByte() {
+        return nanosPerFetchedByte;
+    }
+
+    Offer of(WorkerAllocation worker) {
+        return offers.computeIfAbsent(worker, Offer::new);
+    }
+
+    double hopNanos(WorkerAllocation from, WorkerAllocation to) {
+        return from == to
+                ? 0
+                : hops.computeIfAbsent(
+                        (long) from.index() * Integer.MAX_VALUE + to.index(),
+                        _ -> model.costs().hopNanos(distances.micros(from.id(), to.id())));
+    }
+
+    /** Prices a chain, with the hop from its tail back to its head. Its stages must fit. */
+    Chain chain(List<Chain.Stage> stages) {
+        double cost = 0;
+        for (int i = 0; i < stages.size(); i++) {
+            Chain.Stage stage = stages.get(i);
+            cost +=
+                    of(stage.worker()).price(stage.span()).cost()
+                            + hopNanos(
+                                    stage.worker(), stages.get((i + 1) % stages.size()).worker());
+        }
+        return new Chain(List.copyOf(stages), kvCells, cost);
+    }
+
+    /** What one worker can take, if its spares and its shards of this model give way. */
+    final class Offer {
+        private final WorkerAllocation worker;
+        private final List<PlannedShard> fixed;
+        private final List<PlannedShard> own;
+        private final long fixedBytes;
+        private final long unusedBytes;
+
+        private Offer(WorkerAllocation worker) {
+            this.worker = worker;
+            this.fixed =
+                    worker.shards().stream()
+                            .filter(shard ->
+                                    purpose == Purpose.SPARE
+                                            || (shard.model() != model && !shard.isSpare()))
+                            .toList();
+            this.own = worker.shards().stream().filter(shard -> shard.model() == model).toList();
+            this.fixedBytes = fixed.stream().mapToLong(PlannedShard::memoryBytes).sum();
+            this.unusedBytes =
+                    worker.freeBytes() + own.stream().mapToLong(PlannedShard::memoryBytes).sum();
+        }
+
+        long roomBytes() {
+            return fixed.size() >= Limits.MAX_ASSIGNED_SHARDS
+                    ? 0
+                    : worker.memoryBytes() - fixedBytes;
+        }
+
+        /** Returns its shard of this span, if that can stay as it is. */
+        @Nullable PlannedShard kept(Span span) {
+            for (PlannedShard shard : own) {
+                if (shard.span().equals(span) && shard.kvCells() >= kvCells) {
+                    return shard;
+                }
+            }
+            return null;
+        }
+
+        /** Returns the end of the longest shard that it has from this layer on; 0 if none. */
+        int ownEnd(int first) {
+            int end = 0;
+            for (PlannedShard shard : own) {
+                end = shard.span().first() == first ? Math.max(end, shard.span().end()) : end;
+            }
+            return end;
+        }
+
+        boolean fits(Span span) {
+            return kept(span) != null
+                    || (model.costs().memoryBytes(span, kvCells, worker) <= roomBytes()
+                            && worker.accepts(model, span, fixed)
+                            && worker.mayDownload(model, span)
+                            && model.isObtainable(span));
+        }
+
+        SpanCosts.TokenTime time(Span span) {
+            return model.costs()
+                    .time(span, kvCells, worker, fixedBytes, model.costs().typicalDepth(kvCells));
+        }
+
+        Price price(Span span) {
+            SpanCosts.TokenTime time = time(span);
+            double penalty = penalty(span);
+            double imbalance = time.busy() * model.costs().workShare(span);
+            // A split that the publisher asked for is meant to spread the work.
+            double split =
+                    model.spec().minStages() > 1
+                            ? imbalance
+                            : time.decode() + BALANCE_WEIGHT * imbalance;
+            return new Price(time.decode() + penalty, split + penalty);
+        }
+
+        private double penalty(Span span) {
+            PlannedShard kept = kept(span);
+            double bytes = worker.missingBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
+            if (kept == null || !kept.isServing()) {
+                bytes += LOAD_SHARE * model.spec().footprint().blockBytes().sum(span);
+            }
+            boolean displaces =
+                    kept == null
+                            && worker.shards().size() > own.size() + fixed.size()
+                            && model.costs().memoryBytes(span, kvCells, worker) > unusedBytes;
+            boolean shares = worker.shards().size() > own.size();
+            return nanosPerFetchedByte * bytes
+                    + referenceNanos
+                            * (STAGE_PENALTY
+                                    + (displaces ? SHARING_PENALTY : 0)
+                                    + (shares ? SHARING_PENALTY : 0));
+        }
+    }
+}
