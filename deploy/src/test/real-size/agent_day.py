@@ -431,27 +431,38 @@ def parse_options():
         type=float,
         help="time added to each row on each stage (2, or 0 with --model)",
     )
-    add("--mbit", type=float, default=20, help="each home's uplink (20)")
     add("--kill", choices=STAGES, default="middle", help="(middle)")
     add("--drain", choices=STAGES, default="tail", help="(tail)")
     add("--offline", choices=STAGES, default="middle", help="(middle)")
     add("--offline-seconds", type=int, default=60, help="(60)")
+    options = parse_common_options(parser, minutes=30)
+    if options.row_millis is None:
+        options.row_millis = 0 if options.model else 2
+    return options
+
+
+def parse_common_options(parser, minutes):
+    """Adds the options that run_in_homes reads."""
+    add = parser.add_argument
+    add("--mbit", type=float, default=20, help="each home's uplink (20)")
     add(
         "--timeout-factor",
         type=int,
         default=1,
         help="of all nodes, for a busy machine (1)",
     )
-    add("--minutes", type=int, default=30, help="give up after this time (30)")
+    add(
+        "--minutes",
+        type=int,
+        default=minutes,
+        help=f"give up after this time ({minutes})",
+    )
     add(
         "--logs",
         type=lambda text: Path(text).resolve(),
         help="copy the nodes' logs to this folder",
     )
-    options = parser.parse_args()
-    if options.row_millis is None:
-        options.row_millis = 0 if options.model else 2
-    return options
+    return parser.parse_args()
 
 
 def isolate(folder):
@@ -479,8 +490,8 @@ def measure(options, pool):
     return 0 if all(result.startswith("ok") for result in results) else 1
 
 
-def main():
-    options = parse_options()
+def run_in_homes(options, count, measure):
+    """Returns measure(options, pool), run in a temporary folder and a network of its own."""
     if "AGENT_DAY_NAMESPACE" not in os.environ:
         os.environ["AGENT_DAY_NAMESPACE"] = "1"
         user = ["--map-root-user"] if os.getuid() else []
@@ -489,7 +500,7 @@ def main():
         )
     with tempfile.TemporaryDirectory(prefix="agent-day-") as folder:
         isolate(folder)
-        network = homes.Homes(MAX_WORKERS, options.mbit, ROUND_TRIP_MILLIS)
+        network = homes.Homes(count, options.mbit, ROUND_TRIP_MILLIS)
         pool = Pool(options.sahkar, network, options.timeout_factor)
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         signal.signal(signal.SIGALRM, on_alarm)
@@ -518,4 +529,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_in_homes(parse_options(), MAX_WORKERS, measure))

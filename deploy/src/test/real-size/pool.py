@@ -160,7 +160,7 @@ class Pool:
             BATCH_LOG=os.path.abspath(f"w{n}.batches"),
         )
 
-    def settle(self, quiet_seconds=5):
+    def settle(self, quiet_seconds=5, timeout_seconds=STARTUP_SECONDS):
         """Waits until all running workers serve their shards, and the placement stays the same."""
         since = {}
 
@@ -181,7 +181,7 @@ class Pool:
             now = time.monotonic()
             return now - since.setdefault(status["generation"], now) > quiet_seconds
 
-        wait_for("the placement", settled)
+        wait_for("the placement", settled, timeout_seconds)
 
     def get(self, path):
         with urllib.request.urlopen(
