@@ -13,8 +13,12 @@ import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.capacity.Outages;
+import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.ProgressListener;
+import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.model.store.ModelsClient;
+import coop.sahkar.model.store.publish.LocalModel;
 import coop.sahkar.model.store.publish.Publication;
 import coop.sahkar.model.store.publish.PublishOptions;
 import coop.sahkar.model.store.publish.Publisher;
@@ -23,6 +27,7 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import java.io.IOException;
@@ -360,6 +365,37 @@ class OnDemandIT {
             assertThat(answering(pool, "one")).isEqualTo(before);
             pool.run("publish", corrected.toString(), "--name", "one", "--replace");
             assertThat(named(pool, "one").id()).isEqualTo(id);
+        }
+    }
+
+    @Test
+    void aSlowReplacementIsPrefetchedWhileTheOldVersionAnswers() throws Exception {
+        Path other = scratch.resolve("other.gguf");
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 6)
+                .write(other, ProgressListener.NONE);
+        PausingOrigin origin = new PausingOrigin(LocalModel.open(other));
+        try (InProcessPool pool = pool("one")) {
+            String before = answering(pool, "one");
+            PublishOptions options =
+                    PublishOptions.local(List.of(pool.address()), TestDefaults.TIME)
+                            .withName("one")
+                            .withReplace(true);
+            try (Publication publication =
+                    Publisher.publish(origin, options, ProgressListener.NONE)) {
+                try {
+                    await().until(() ->
+                            origin.isPaused()
+                                    && pool.status().getWorkers(0).getPrefetchesCount() == 1);
+                    assertThat(pool.status().getWorkers(0).getShardsList())
+                            .extracting(ShardReport::getModelId)
+                            .containsExactly(before);
+                    assertThat(answering(pool, "one")).isEqualTo(before);
+                } finally {
+                    origin.resume();
+                }
+                await().until(() -> named(pool, "one").id().equals(publication.modelId()));
+                await().until(() -> pool.status().getWorkers(0).getPrefetchesCount() == 0);
+            }
         }
     }
 
