@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
 import coop.sahkar.coordinator.control.ModelDemandLoop;
+import coop.sahkar.coordinator.control.ModelFits;
 import coop.sahkar.coordinator.control.ModelsService;
 import coop.sahkar.coordinator.control.PoolService;
 import coop.sahkar.coordinator.control.PoolStatusView;
@@ -57,6 +58,7 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.SegmentSource;
+import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -67,7 +69,9 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.ModelCopy;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -112,6 +116,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final PoolStatusView statusView;
     private final WorkerControlService workerControl;
     private final ModelsService models;
+
     private final WithdrawalLoop withdrawals;
     private final VoteLoop votes;
     private final AdoptedModels adoptedModels;
@@ -190,7 +195,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                         model -> placement.shortfall(model).isEmpty(),
                         time);
         this.adoptedModels = new AdoptedModels(log, time);
-        this.models = new ModelsService(log, statusView, adoptedModels::proposalFor, unixMillis);
+        this.models = createModelsService(unixMillis);
         this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.publicRecord = new RecordService(log, signer);
@@ -268,8 +273,14 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 audits.counts(),
                 modelFaults,
                 routes.outcome(),
+                placement::shortContexts,
                 time::unixMillis,
                 relay.manager()::relayedBytes);
+    }
+
+    private ModelsService createModelsService(LongSupplier unixMillis) {
+        ModelFits fits = new ModelFits(log, placement::lastInput, statusView::status, time);
+        return new ModelsService(log, statusView, fits, adoptedModels::proposalFor, unixMillis);
     }
 
     /** Skips the first gateway, which is this coordinator's own; only the others are queried. */
@@ -583,6 +594,16 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return statusView.models();
     }
 
+    @Override
+    public CompletableFuture<ModelFit> fit(Candidate model) {
+        return models.fits().fit(model, 0);
+    }
+
+    @Override
+    public CompletableFuture<ListFitsReply> listFits() {
+        return models.fits().list();
+    }
+
     /** Returns the maximum number of tokens in a session with a model; 0 if unknown. */
     @Override
     public int contextLength(String idOrName) {
@@ -718,6 +739,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         workerControl.close();
         relay.manager().close();
         models.close();
+
         withdrawals.close();
         demand.close();
         votes.close();

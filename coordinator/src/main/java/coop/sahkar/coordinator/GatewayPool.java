@@ -13,12 +13,15 @@ import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ListFitsReply;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
@@ -29,6 +32,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -94,6 +98,12 @@ public interface GatewayPool {
     boolean readsImages(String modelId);
 
     PoolStatus status();
+
+    /** Plans a model without changing the pool; fails if too many plans are queued. */
+    CompletableFuture<ModelFit> fit(Candidate model);
+
+    /** Plans the well-known and the unavailable models; fails like {@link #fit}. */
+    CompletableFuture<ListFitsReply> listFits();
 
     /** True if the coordinator knows a leader and has applied all committed entries. */
     boolean isReady();

@@ -17,12 +17,17 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.Inheritance;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.PeerGate;
+import coop.sahkar.proto.v1.FitRequest;
 import coop.sahkar.proto.v1.GetManifestRequest;
+import coop.sahkar.proto.v1.ListFitsReply;
+import coop.sahkar.proto.v1.ListFitsRequest;
 import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.Manifest;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
@@ -30,6 +35,8 @@ import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
@@ -48,6 +55,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
 
     private final ReplicatedLog log;
     private final PoolStatusView statusView;
+    private final ModelFits fits;
     private final Function<String, Optional<String>> adoptedBy;
     private final LongSupplier unixMillis;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
@@ -61,11 +69,13 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     public ModelsService(
             ReplicatedLog log,
             PoolStatusView statusView,
+            ModelFits fits,
             Function<String, Optional<String>> adoptedBy,
             LongSupplier unixMillis) {
         this.adoptedBy = adoptedBy;
         this.log = log;
         this.statusView = statusView;
+        this.fits = fits;
         this.unixMillis = unixMillis;
     }
 
@@ -197,6 +207,57 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         }
     }
 
+    public ModelFits fits() {
+        return fits;
+    }
+
+    @Override
+    public void fit(FitRequest request, StreamObserver<ModelFit> out) {
+        respond(
+                out,
+                () -> await(fits.fit(candidate(request), Math.max(0, request.getContextTokens()))));
+    }
+
+    @Override
+    public void fitForNode(FitRequest request, StreamObserver<ModelFit> out) {
+        fit(request, out);
+    }
+
+    @Override
+    public void listFits(ListFitsRequest request, StreamObserver<ListFitsReply> out) {
+        respond(out, () -> await(fits.list()));
+    }
+
+    private Candidate candidate(FitRequest request) {
+        if (!request.hasManifest()) {
+            return ModelFits.find(log.state(), request.getModel())
+                    .orElseThrow(() ->
+                            failure(
+                                    Status.NOT_FOUND,
+                                    "no model %s is published"
+                                            .formatted(truncate(request.getModel()))));
+        }
+        try {
+            return ModelFits.candidate(log.state(), request.getManifest().toByteArray(), "");
+        } catch (IllegalArgumentException e) {
+            throw failure(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage()));
+        }
+    }
+
+    private static <T> T await(CompletableFuture<T> plan) {
+        try {
+            return plan.get();
+        } catch (InterruptedException _) {
+            Thread.currentThread().interrupt();
+            throw failure(Status.UNAVAILABLE, "this coordinator is shutting down");
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof RejectedExecutionException busy) {
+                throw failure(Status.RESOURCE_EXHAUSTED, String.valueOf(busy.getMessage()));
+            }
+            throw new IllegalStateException("a model could not be planned", e);
+        }
+    }
+
     private void propose(Command command) {
         Refusal refusal;
         try {
@@ -251,5 +312,6 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     @Override
     public void close() {
         executor.shutdownNow();
+        fits.close();
     }
 }

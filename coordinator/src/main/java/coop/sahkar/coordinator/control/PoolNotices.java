@@ -24,7 +24,7 @@ final class PoolNotices {
     private final PoolNotice common;
     private final Map<String, Long> lentBytes = new HashMap<>();
 
-    /** By model id, the memory that other workers would have to lend. */
+    /** By model id, the least memory that other workers would have to lend. */
     private final Map<String, Long> neededBytes = new HashMap<>();
 
     /** By the id of a leaving worker, the ids of the models that it still holds. */
@@ -63,8 +63,7 @@ final class PoolNotices {
                         neededBytes.put(
                                 model.getModelId(),
                                 capacity.requiredBytes(
-                                        ModelNames.of(model.getModelId()),
-                                        model.getNeededBytes())));
+                                        ModelNames.of(model.getModelId()), model.getMinBytes())));
     }
 
     /**

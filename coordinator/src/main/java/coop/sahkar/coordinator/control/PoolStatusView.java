@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.placement.ContextLimits;
 import coop.sahkar.coordinator.placement.PlacedMemory;
+import coop.sahkar.coordinator.placement.Plan.ShortContext;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
@@ -24,6 +25,7 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
@@ -49,6 +51,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 
 /** Builds status snapshots for users from the replicated state and the workers' reports. */
@@ -66,6 +69,7 @@ public final class PoolStatusView {
     private final AuditCounts audits;
     private final ModelFaults modelFaults;
     private final PlanOutcome plan;
+    private final Supplier<Map<String, ShortContext>> shortContexts;
     private final LongSupplier unixMillis;
     private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
@@ -78,6 +82,7 @@ public final class PoolStatusView {
      * Creates the view.
      *
      * @param softwareVersion this release's version
+     * @param shortContexts by id, the models that the plan gives less than their wanted context
      * @param relayedBytes the bytes relayed by this coordinator to and from a worker, by id
      */
     public PoolStatusView(
@@ -90,6 +95,7 @@ public final class PoolStatusView {
             AuditCounts audits,
             ModelFaults modelFaults,
             PlanOutcome plan,
+            Supplier<Map<String, ShortContext>> shortContexts,
             LongSupplier unixMillis,
             ToLongFunction<String> relayedBytes) {
         this.coordinatorId = coordinatorId;
@@ -101,6 +107,7 @@ public final class PoolStatusView {
         this.audits = audits;
         this.modelFaults = modelFaults;
         this.plan = plan;
+        this.shortContexts = shortContexts;
         this.unixMillis = unixMillis;
         this.relayedBytes = relayedBytes;
     }
@@ -147,9 +154,7 @@ public final class PoolStatusView {
         facts.keySet().retainAll(state.models().keySet());
         for (ModelRecord model : state.models().values()) {
             status.addModels(
-                    coverage(model, availability(state, presence, model))
-                            .setWantedContext(state.contextLength(model))
-                            .setContextLength(sessionCapacity.maxTokens(state, model))
+                    coverage(state, model, availability(state, presence, model))
                             .setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
@@ -211,7 +216,15 @@ public final class PoolStatusView {
     public int contextLength(String idOrName) {
         PoolState state = log.state();
         List<ModelRecord> found = state.modelsNamed(idOrName);
-        return found.size() == 1 ? sessionCapacity.maxTokens(state, found.getFirst()) : 0;
+        return found.size() == 1 ? contextLength(state, found.getFirst()) : 0;
+    }
+
+    private int contextLength(PoolState state, ModelRecord model) {
+        return sessionCapacity.maxTokens(state, model, shortContexts.get());
+    }
+
+    private long neededBytes(PoolState state, ModelRecord model) {
+        return ModelSize.bytes(model.footprint(), facts(model).cuts(), contextLength(state, model));
     }
 
     private Availability availability(
@@ -288,7 +301,9 @@ public final class PoolStatusView {
         return status.build();
     }
 
-    private ModelCoverage.Builder coverage(ModelRecord model, Availability availability) {
+    private ModelCoverage.Builder coverage(
+            PoolState state, ModelRecord model, Availability availability) {
+        ShortContext reduced = shortContexts.get().get(model.id());
         Readiness readiness = availability.readiness();
         ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
         copies.apply(model.id()).ifPresent(coverage::setCopy);
@@ -300,10 +315,14 @@ public final class PoolStatusView {
                 .setFault(modelFaults.cause(model.id()))
                 .setState(state(model, availability))
                 .setPinned(model.pinned())
-                .setNeededBytes(facts(model).size().neededBytes())
+                .setNeededBytes(neededBytes(state, model))
                 .setFirstLoad(model.phase().isIncomplete())
                 .setReplacementFailed(
                         plan.failure(model).filter(ReplacementFailure::isFinal).isPresent())
+                .setMinBytes(facts(model).minBytes())
+                .setWantedContext(state.contextLength(model))
+                .setContextLength(contextLength(state, model))
+                .setContextMissingBytes(reduced == null ? 0 : reduced.missingBytes())
                 .setHasSpare(readiness.holders() > 1)
                 .setVision(model.manifest().readsImages())
                 .setNameIsTaken(!model.phase().hasName());
@@ -322,7 +341,7 @@ public final class PoolStatusView {
                 .setQuantization(manifest.quantization())
                 .setFileBytes(manifest.fileBytes())
                 .setBlockCount(manifest.blockCount())
-                .setContextLength(sessionCapacity.maxTokens(state, model))
+                .setContextLength(contextLength(state, model))
                 .setReady(readiness.ready() && !failing)
                 .setHolders(readiness.holders())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
@@ -341,7 +360,7 @@ public final class PoolStatusView {
                 .setFirstLoad(model.phase().isIncomplete())
                 .setVision(model.manifest().readsImages())
                 .setExpiresAtMillis(state.expiresAtMillis(model))
-                .setNeededBytes(facts(model).size().neededBytes())
+                .setNeededBytes(neededBytes(state, model))
                 .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)
                 .build();
     }

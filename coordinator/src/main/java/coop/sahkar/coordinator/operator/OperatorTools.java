@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.operator;
 
-import coop.sahkar.model.capacity.Candidate;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
@@ -52,12 +51,12 @@ public interface OperatorTools {
             throws IOException, InterruptedException;
 
     /**
-     * Reads a model's header, without its weights. May take seconds.
+     * Returns an encoded manifest from a model's header, without checksums. May take seconds.
      *
      * @param model as for {@link #publish}
      * @throws IOException with a message for the user
      */
-    default Candidate inspect(String model) throws IOException, InterruptedException {
+    default byte[] inspect(String model) throws IOException, InterruptedException {
         throw new IOException("This coordinator cannot read models; use 'sahkar models fit'.");
     }
 

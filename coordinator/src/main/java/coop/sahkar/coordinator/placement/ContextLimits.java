@@ -29,8 +29,14 @@ public final class ContextLimits {
         }
     }
 
-    /** Returns the maximum number of prompt and completion tokens. */
-    public int maxTokens(PoolState state, ModelRecord model) {
+    /**
+     * Returns the maximum number of prompt and completion tokens.
+     *
+     * @param shortContexts the last plan's, which also tell what a load would give an unloaded
+     *     model
+     */
+    public int maxTokens(
+            PoolState state, ModelRecord model, Map<String, Plan.ShortContext> shortContexts) {
         KvSizes sizes = cached;
         if (sizes.placement().generation() != state.placement().generation()) {
             sizes = KvSizes.of(state.placement());
@@ -41,6 +47,8 @@ public final class ContextLimits {
                         model.manifest().blockCount(),
                         sizes.cells().getOrDefault(model.id(), Map.of()));
         int allowed = state.contextLength(model);
-        return cells == 0 ? allowed : Math.min(allowed, cells);
+        Plan.ShortContext planned = shortContexts.get(model.id());
+        int available = cells == 0 && planned != null ? planned.tokens() : cells;
+        return available == 0 ? allowed : Math.min(allowed, available);
     }
 }

@@ -24,6 +24,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -47,6 +48,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     private volatile Set<String> draining = Set.of();
     private volatile Map<String, ReplacementFailure> failedReplacements = Map.of();
     private volatile boolean frozen;
+    private volatile @Nullable PlanInput lastInput;
+    private volatile Map<String, Plan.ShortContext> shortContexts = Map.of();
     private SortedSet<String> liveWorkers = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
@@ -79,6 +82,16 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     /** Returns why a model cannot be fully placed, as of the last plan; empty if it can. */
     public String shortfall(String modelId) {
         return shortfalls.getOrDefault(modelId, "");
+    }
+
+    /** Returns the planner's latest input; empty before the first tick. */
+    public Optional<PlanInput> lastInput() {
+        return Optional.ofNullable(lastInput);
+    }
+
+    /** Returns, by model id, each context that the last plan leaves below the wanted one. */
+    public Map<String, Plan.ShortContext> shortContexts() {
+        return shortContexts;
     }
 
     @Override
@@ -123,6 +136,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             time.unixMillis(),
                             liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS));
             var proposals = controller.decide(snapshot);
+            lastInput = controller.lastInput();
+            shortContexts = controller.shortContexts();
             shortfalls = controller.shortfalls();
             reasons = controller.reasons();
             failedReplacements = controller.failedReplacements();

@@ -111,8 +111,10 @@ final class ShortfallMessages {
     }
 
     private static long neededBytes(PlanModel model) {
-        return ModelSize.of(model.footprint(), model.cuts(), model.sessionPositions(), 1)
-                .neededBytes();
+        return ModelSize.bytes(
+                model.footprint(),
+                model.cuts(),
+                Math.min(model.sessionPositions(), ModelSize.USEFUL_POSITIONS));
     }
 
     /** Returns about how much more memory the workers must lend for this KV cache. */

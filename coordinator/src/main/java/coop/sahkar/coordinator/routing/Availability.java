@@ -73,6 +73,7 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         boolean wanted = model.pinned() || model.phase().isIncomplete();
         if (wanted
                 && shards.isEmpty()
+                && !isPrefetching(model, holders)
                 && state.placement().assignments().values().stream()
                         .anyMatch(other -> !other.isEmpty())) {
             return waiting(name, readiness.missing());
@@ -97,6 +98,15 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         return (worker.reach() == WorkerPresence.Reach.UNREACHABLE
                         || worker.reach() == WorkerPresence.Reach.TESTING)
                 && worker.shards().stream().anyMatch(shard -> shard.modelId().equals(model.id()));
+    }
+
+    private static boolean isPrefetching(
+            ModelRecord model, SortedMap<String, WorkerPresence> holders) {
+        return holders.values().stream()
+                .flatMap(worker -> worker.prefetches().stream())
+                .anyMatch(shard ->
+                        shard.modelId().equals(model.id())
+                                && shard.bytesDone() < shard.bytesTotal());
     }
 
     private static Availability waiting(String name, List<Span> missing) {

@@ -27,7 +27,7 @@ public record Experts(double weightShare, double usedShare) {
     }
 
     /** Reads a manifest. A model whose metadata does not count its experts is taken as dense. */
-    static Experts of(ModelManifest manifest) {
+    public static Experts of(ModelManifest manifest) {
         long layerBytes = 0;
         long expertBytes = 0;
         for (ModelManifest.Tensor tensor : manifest.tensors()) {

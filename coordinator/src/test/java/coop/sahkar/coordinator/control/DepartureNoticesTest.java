@@ -71,4 +71,30 @@ class DepartureNoticesTest {
         assertThat(leaving.getReplacementLoading()).isFalse();
         assertThat(notices.of("b", Set.of()).getReplacementBytes()).isZero();
     }
+
+    @ParameterizedTest
+    @CsvSource({"21, 0", "19, 1"})
+    void aModelDependsOnAWorkerOnlyIfTheOthersCannotHoldItAtAll(
+            long otherGigabytes, int dependent) {
+        PoolStatus.Builder status = PoolStatus.newBuilder();
+        status.addModelsBuilder()
+                .setModelId("large@1")
+                .setMinBytes(20 * GB)
+                .setNeededBytes(30 * GB);
+        status.addWorkersBuilder()
+                .setPresent(true)
+                .getHelloBuilder()
+                .setWorkerId("a")
+                .setMemoryBytes(16 * GB);
+        status.addWorkersBuilder()
+                .setPresent(true)
+                .getHelloBuilder()
+                .setWorkerId("b")
+                .setMemoryBytes(otherGigabytes * GB);
+        assertThat(
+                        new PoolNotices("pool", status.build())
+                                .of("a", Set.of())
+                                .getDependentModelsList())
+                .hasSize(dependent);
+    }
 }

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
@@ -18,6 +19,7 @@ class ContextLimitsTest {
     private final ContextLimits limits = new ContextLimits();
     private final TreeMap<String, List<AssignedShard>> placed = new TreeMap<>();
     private long generation = 1;
+    private Map<String, Plan.ShortContext> planned = Map.of();
 
     private int maxTokens() {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
@@ -31,7 +33,8 @@ class ContextLimitsTest {
                         placement,
                         new TreeMap<>(),
                         List.of()),
-                model);
+                model,
+                planned);
     }
 
     private void assign(String worker, int first, int end, int cells) {
@@ -51,5 +54,13 @@ class ContextLimitsTest {
         assign("a", 0, 3, 1 << 20);
         assign("c", 3, 6, 1 << 20);
         assertThat(maxTokens()).isEqualTo(allowed);
+    }
+
+    @Test
+    void anUnloadedModelListsTheContextThatALoadWouldGiveIt() {
+        planned = Map.of(model.id(), new Plan.ShortContext(48, 1));
+        assertThat(maxTokens()).isEqualTo(48);
+        assign("a", 0, 6, 32);
+        assertThat(maxTokens()).isEqualTo(32);
     }
 }

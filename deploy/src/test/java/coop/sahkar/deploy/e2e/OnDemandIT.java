@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.gguf.Architecture;
@@ -36,6 +37,8 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.http.HttpResponse;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -62,6 +65,7 @@ import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
 
 /** One worker has the memory for one of three models. */
 class OnDemandIT {
@@ -122,7 +126,7 @@ class OnDemandIT {
                     .containsPattern("one .* on demand")
                     .contains("Qwen3-8B", "needs ");
             assertThat(pool.run("models", "fit", Distribution.bundledModel().toString()))
-                    .containsPattern("sahkar-tiny.* apache-2.0 +512 +needs 16.0 MiB more");
+                    .containsPattern("sahkar-tiny.* apache-2.0 +512 +fits +~");
             assertThat(json(http.get("/api/tags")).get("models")).hasSize(2);
             assertThat(json(http.get("/api/ps")).at("/not_loaded/0/state").asString())
                     .isEqualTo("on_demand");
@@ -220,6 +224,51 @@ class OnDemandIT {
             assertThat(states(pool)).containsOnlyKeys("one");
             assertThat(pool.run("record")).contains("removed model two@");
             pool.run("record", "verify");
+        }
+    }
+
+    @Test
+    void aReducedContextIsPredictedAndThenReportedWithTheMissingMemory() throws Exception {
+        try (InProcessPool pool = InProcessPool.start(scratch, Instant.now())) {
+            Path file = scratch.resolve("long.gguf");
+            byte[] bytes = Files.readAllBytes(Distribution.bundledModel());
+            String key = ".context_length";
+            int type = new String(bytes, StandardCharsets.ISO_8859_1).indexOf(key) + key.length();
+            ByteBuffer.wrap(bytes)
+                    .order(ByteOrder.LITTLE_ENDIAN)
+                    .putInt(type + Integer.BYTES, 65_536);
+            Files.write(file, bytes);
+            pool.lend(ONE_MODEL_BYTES);
+            pool.startWorkers(1, List.of());
+            Callable<JsonNode> fit =
+                    () ->
+                            new JsonMapper()
+                                    .readTree(pool.run("models", "fit", file.toString(), "--json"))
+                                    .get(0);
+            JsonNode predicted = await().until(fit, row -> row.get("fits").asBoolean());
+            int context = predicted.get("planned_context").asInt();
+            assertThat(context).isLessThan(predicted.get("wanted_context").asInt());
+            assertThat(predicted.get("missing_bytes").asLong()).isZero();
+            assertThat(predicted.get("context_missing_bytes").asLong()).isPositive();
+
+            InProcessCli.Run published =
+                    pool.asOperator("publish", file.toString(), "--name", "long");
+
+            String reduced = "%d tokens instead of 65536, which need".formatted(context);
+            assertThat(published.err())
+                    .contains(
+                            "a context of only %d tokens".formatted(context), "tokens/s", reduced);
+            assertThat(pool.run("models")).contains("long: Its context is " + reduced);
+            assertThat(pool.run("doctor")).contains(reduced);
+            assertThat(pool.run("models", "fit", "long", "512"))
+                    .containsPattern("long .* 512 +fits +~");
+            assertThat(
+                            json(new Http(pool.address()).get("/v1/pool"))
+                                    .at("/models/0/context_missing_bytes")
+                                    .asLong())
+                    .isPositive();
+            assertThat(pool.run("models", "fit", "nomic-embed-text-v1.5"))
+                    .containsPattern("needs .* more");
         }
     }
 

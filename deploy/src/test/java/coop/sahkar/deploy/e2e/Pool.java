@@ -135,7 +135,7 @@ abstract class Pool implements AutoCloseable {
         return run.out() + run.err();
     }
 
-    private InProcessCli.Run asOperator(String... command) {
+    InProcessCli.Run asOperator(String... command) {
         List<String> arguments = new ArrayList<>(List.of(command));
         arguments.addAll(List.of("--coordinator", address()));
         arguments.addAll(List.of("--data", scratch.resolve(COORDINATOR).toString()));

@@ -30,6 +30,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.proto.v1.WorkerHello;
@@ -373,7 +374,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
 
     @Override
     public List<BindableService> services() {
-        return List.of();
+        return List.of(new ModelsGrpc.ModelsImplBase() {});
     }
 
     @Override

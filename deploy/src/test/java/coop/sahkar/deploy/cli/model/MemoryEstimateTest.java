@@ -2,77 +2,93 @@ package coop.sahkar.deploy.cli.model;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.model.capacity.ModelSize;
-import coop.sahkar.proto.Cuts;
-import coop.sahkar.proto.ShardBuffers;
-import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ModelFit;
+import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
-import coop.sahkar.proto.v1.WorkerHello;
-import coop.sahkar.proto.v1.WorkerStatus;
-import java.util.Collections;
+import io.grpc.Server;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.util.ArrayList;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class MemoryEstimateTest {
     private static final long GIB = 1L << 30;
 
-    /** Ten layers of 1 GiB each. */
-    private static ModelSize model(int grain) {
-        return ModelSize.of(
-                new ModelFootprint(
-                        Collections.nCopies(10, GIB),
-                        0,
-                        0,
-                        false,
-                        0,
-                        0,
-                        ShardBuffers.of(64, 1000, 1)),
-                new Cuts(10, grain),
-                8192,
-                1);
+    private final ModelFit.Builder fit =
+            ModelFit.newBuilder()
+                    .setName("large")
+                    .setNeededBytes(10 * GIB)
+                    .setWantedContext(65_536)
+                    .setTokensPerSecond(4.26)
+                    .setFirstTurnTokens(40_000)
+                    .setFirstTurnSeconds(2_100)
+                    .setDownloadSeconds(50);
+    private final PoolStatus.Builder pool = PoolStatus.newBuilder();
+
+    private void lend(long gib) {
+        pool.addWorkersBuilder().setPresent(true).getHelloBuilder().setMemoryBytes(gib * GIB);
     }
 
-    private static WorkerStatus.Builder worker(long gib) {
-        return WorkerStatus.newBuilder()
-                .setPresent(true)
-                .setHello(WorkerHello.newBuilder().setMemoryBytes(gib * GIB));
+    private String describe() {
+        return MemoryEstimate.describe(fit.build(), pool.build());
     }
 
-    private static String describe(int grain, WorkerStatus.Builder... workers) {
-        PoolStatus.Builder pool = PoolStatus.newBuilder();
-        for (WorkerStatus.Builder one : workers) {
-            pool.addWorkers(one);
+    @Test
+    void statesTheContextAndWhatIsMissingForIt() {
+        assertThat(describe())
+                .contains(
+                        "10.0 GiB of memory in the pool with a context of 65536 tokens. No worker");
+        lend(4);
+        pool.getWorkersBuilder(0).setCardBytes(4 * GIB);
+        fit.setContextTokens(16_384).setMissingBytes(2 * GIB);
+        assertThat(describe())
+                .endsWith(
+                        "; 1 worker lends 8.0 GiB. It gets a context of only 16384 tokens until workers lend 2.0 GiB more. Expect about 4.3 tokens/s, 35 minutes for a first turn of 40000 tokens, and 50 s for the download.");
+    }
+
+    @Test
+    void estimatesAModelThatNeedsMoreDonors() {
+        lend(4);
+        fit.setMissingBytes(6 * GIB).setShortfall("Lend more disk space.").setAddedDonors(2);
+        assertThat(describe())
+                .contains("It needs 6.0 GiB more. With 2 more donors like these, expect about 4.3");
+        fit.setMemorySuffices(true);
+        assertThat(describe()).contains("Lend more disk space.").doesNotContain("It needs");
+    }
+
+    @Test
+    void anOlderCoordinatorGetsAComparisonOfMemory() throws Exception {
+        Server older =
+                NettyServerBuilder.forAddress(
+                                new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
+                        .addService(new ModelsGrpc.ModelsImplBase() {})
+                        .build()
+                        .start();
+        try {
+            lend(16);
+            List<String> notes = new ArrayList<>();
+            FitClient client =
+                    new FitClient(
+                            List.of(CoordinatorAddress.parse("127.0.0.1:" + older.getPort())),
+                            Transport.OPEN,
+                            _ -> "",
+                            pool.build(),
+                            notes::add);
+
+            assertThat(FitTable.of(client.wellKnown(), pool.build()))
+                    .containsPattern("Qwen3-8B .* 4096 +fits")
+                    .containsPattern("gpt-oss-120b .* needs 4\\d.\\d GiB more")
+                    .doesNotContain("~");
+            assertThat(notes)
+                    .singleElement()
+                    .asString()
+                    .contains("too old", "only totals of memory");
+        } finally {
+            older.shutdownNow();
         }
-        return MemoryEstimate.describe(model(grain), "large", pool.build());
-    }
-
-    @Test
-    void reportsTheMissingMemory() {
-        assertThat(describe(1)).contains("about 10.1 GiB").contains("No worker is connected");
-        assertThat(describe(1, worker(12).setPresent(false))).contains("No worker is connected");
-        assertThat(describe(1, worker(4), worker(3)))
-                .contains("; 2 workers lend 7.0 GiB. It needs 3.1 GiB more.");
-        assertThat(describe(1, worker(8), worker(8))).endsWith("; 2 workers lend 16.0 GiB.");
-        assertThat(describe(1, worker(4).setCardBytes(8 * GIB)))
-                .as("GPU memory counts, too")
-                .endsWith("; 1 worker lends 12.0 GiB.");
-    }
-
-    @Test
-    void onlyPinnedModelsOfOtherNamesKeepTheirMemory() {
-        PoolStatus.Builder pool = PoolStatus.newBuilder().addWorkers(worker(16));
-        pool.addModelsBuilder().setModelId("other@1").setNeededBytes(9 * GIB).setPinned(true);
-        pool.addModelsBuilder().setModelId("large@1").setNeededBytes(GIB).setPinned(true);
-        pool.addModelsBuilder().setModelId("idle@1").setNeededBytes(5 * GIB);
-        assertThat(MemoryEstimate.describe(model(1), "large", pool.build()))
-                .endsWith("pinned models keep 9.0 GiB. It needs 3.1 GiB more.");
-        pool.getWorkersBuilder(0).getHelloBuilder().setMemoryBytes(8 * GIB);
-        assertThat(MemoryEstimate.describe(model(1), "large", pool.build()))
-                .contains("lends 8.0 GiB, of which pinned models keep 8.0 GiB");
-    }
-
-    @Test
-    void reportsAPartThatFitsNoWorker() {
-        assertThat(describe(5, worker(4), worker(4), worker(4)))
-                .contains("The model is ready once a single worker lends 5.1 GiB");
     }
 }

@@ -1,11 +1,13 @@
 package coop.sahkar.model.capacity;
 
+import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufException;
 import coop.sahkar.model.gguf.MetadataBuilder;
 import coop.sahkar.model.gguf.MetadataValue;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.ValueType;
+import coop.sahkar.proto.LlamaRelease;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.IntStream;
@@ -13,7 +15,7 @@ import java.util.stream.IntStream;
 /**
  * A short list of popular models: chat models, smallest first, and then encoders. Each is described
  * by the GGUF keys that determine its memory, so that it is sized by the same code as a real file.
- * The dimensions are those of the model cards; file sizes and active shares are rounded.
+ * The dimensions are those of the model cards; file sizes and the experts' shares are rounded.
  */
 public final class WellKnownModels {
     private static final String APACHE = "apache-2.0";
@@ -32,7 +34,7 @@ public final class WellKnownModels {
                     qwen35("qwen35", 32, 4096, 12_288, 4096)
                             .attention(16, 4, 256)
                             .at("unsloth/Qwen3.5-9B-GGUF:Q4_K_M", 5.7, APACHE),
-                    gptOss(24, 0.17).at("ggml-org/gpt-oss-20b-GGUF", 12.1, APACHE),
+                    gptOss(24, 32, 0.95).at("ggml-org/gpt-oss-20b-GGUF", 12.1, APACHE),
                     new Model("llama", 40, 5120, 32_768, 131_072, 128 * K)
                             .attention(32, 8, 128)
                             .projector(0.88, 1024, 4096, false)
@@ -44,27 +46,27 @@ public final class WellKnownModels {
                             .attention(24, 4, 256)
                             .at("unsloth/Qwen3.6-27B-GGUF:Q4_K_M", 16.8, APACHE),
                     gemma4(30, 2816, 2112, 16)
-                            .experts(8, 704, 0.13)
+                            .experts(8, 128, 704, 0.93)
                             .at("unsloth/gemma-4-26B-A4B-it-GGUF:UD-Q4_K_M", 16.9, APACHE),
                     gemma4(60, 5376, 21_504, 32)
                             .at("unsloth/gemma-4-31B-it-GGUF:Q4_K_M", 18.3, APACHE),
                     new Model("deepseek2", 47, 2048, 10_240, 154_880, 198 * K)
                             .latentAttention(20)
-                            .experts(4, 1536, 0.1)
+                            .experts(4, 64, 1536, 0.96)
                             .at("unsloth/GLM-4.7-Flash-GGUF:Q4_K_M", 18.3, MIT),
                     qwen35("qwen35moe", 40, 2048, 0, 4096)
                             .attention(16, 2, 256)
-                            .experts(8, 512, 0.08)
+                            .experts(8, 256, 512, 0.95)
                             .at("unsloth/Qwen3.6-35B-A3B-GGUF:UD-Q4_K_M", 22.1, APACHE),
                     new Model("llama", 80, 8192, 28_672, 128_256, 128 * K)
                             .attention(64, 8, 128)
                             .at("bartowski/Llama-3.3-70B-Instruct-GGUF:Q4_K_M", 42.5, "llama3.3"),
-                    gptOss(36, 0.05).at("ggml-org/gpt-oss-120b-GGUF", 63.4, APACHE),
+                    gptOss(36, 128, 0.98).at("ggml-org/gpt-oss-120b-GGUF", 63.4, APACHE),
                     deepseekV4Flash().at("unsloth/DeepSeek-V4-Flash-GGUF:UD-Q4_K_XL", 155, MIT),
                     new Model("glm-dsa", 78, 6144, 12_288, 154_880, K * K)
                             .latentAttention(64)
                             .key("attention.indexer.key_length", 128)
-                            .experts(8, 2048, 0.05)
+                            .experts(8, 256, 2048, 0.98)
                             .at("unsloth/GLM-5.2-GGUF:UD-Q4_K_XL", 467, MIT),
                     new Model("nomic-bert", 12, 768, 3072, 30_522, 2 * K)
                             .attention(12, 12, 64)
@@ -82,6 +84,14 @@ public final class WellKnownModels {
 
     private WellKnownModels() {}
 
+    /** Finds a model by its name or its reference. */
+    public static Optional<Candidate> find(String name) {
+        return ALL.stream()
+                .filter(model ->
+                        model.name().equalsIgnoreCase(name) || model.reference().equals(name))
+                .findFirst();
+    }
+
     private static Model qwen35(String id, int layers, int width, int feedForward, int stateWidth) {
         return new Model(id, layers, width, feedForward, 248_320, 256 * K)
                 .key("ssm.conv_kernel", 4)
@@ -91,11 +101,11 @@ public final class WellKnownModels {
                 .projector(0.92, 1152, 4304, false);
     }
 
-    private static Model gptOss(int layers, double activeShare) {
+    private static Model gptOss(int layers, int experts, double expertShare) {
         return new Model("gpt-oss", layers, 2880, 2880, 201_088, 128 * K)
                 .attention(64, 8, 64)
                 .key("attention.sliding_window", 128)
-                .experts(4, 2880, activeShare);
+                .experts(4, experts, 2880, expertShare);
     }
 
     /** Every sixth layer has full attention, with fewer and longer keys. */
@@ -132,7 +142,7 @@ public final class WellKnownModels {
         model.keys.u32s(
                 "deepseek4.attention.compress_ratios",
                 IntStream.range(0, layers).map(i -> i < 2 ? 0 : i % 2 == 0 ? 4 : 128));
-        return model.experts(6, 2048, 0.06);
+        return model.experts(6, 256, 2048, 0.96);
     }
 
     /** Collects one model's description. */
@@ -142,7 +152,8 @@ public final class WellKnownModels {
         private final int vocabulary;
         private final int context;
         private boolean tied;
-        private double activeShare = 1;
+        private double expertShare;
+        private double usedExpertShare = 1;
         private Optional<Projector> projector = Optional.empty();
 
         Model(
@@ -179,9 +190,10 @@ public final class WellKnownModels {
             return attention(heads, 1, 576).key("attention.key_length_mla", 256);
         }
 
-        /** See {@link ModelSize#of} for the share. */
-        Model experts(int used, int feedForward, double share) {
-            activeShare = share;
+        /** The share is that of the layers' bytes which are routed experts. */
+        Model experts(int used, int count, int feedForward, double share) {
+            expertShare = share;
+            usedExpertShare = (double) used / count;
             return key("expert_used_count", used).key("expert_feed_forward_length", feedForward);
         }
 
@@ -210,7 +222,13 @@ public final class WellKnownModels {
                         fileBytes,
                         licence,
                         context,
-                        ModelSize.of(sizes.footprint(), sizes.splitPoints(), context, activeShare));
+                        architecture,
+                        Architecture.ofId(architecture)
+                                .map(Architecture::oldestRelease)
+                                .orElse(LlamaRelease.V0_5),
+                        sizes,
+                        expertShare,
+                        usedExpertShare);
             } catch (GgufException e) {
                 throw new IllegalStateException(repository + " is described wrongly", e);
             }

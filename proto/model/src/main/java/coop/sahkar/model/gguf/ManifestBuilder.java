@@ -44,8 +44,16 @@ public final class ManifestBuilder {
      * @throws GgufException if the pool cannot serve the model
      */
     public void check() throws GgufException {
+        buildWithoutDigests();
+    }
+
+    /**
+     * Builds a manifest from the header alone. It describes the model's sizes, and cannot be
+     * published.
+     */
+    public GgufManifest buildWithoutDigests() throws GgufException {
         String placeholderDigest = "0".repeat(ModelDigest.HEX_DIGITS);
-        build(Collections.nCopies(model.tensors().size(), placeholderDigest));
+        return build(Collections.nCopies(model.tensors().size(), placeholderDigest));
     }
 
     /**

@@ -13,38 +13,28 @@ import org.junit.jupiter.api.Test;
 
 class PoolCapacityTest {
     private static final long GIB = 1L << 30;
-    private static final ModelSize TEN_GIB = new ModelSize(10 * GIB, GIB, 8 * GIB);
 
     private final PoolStatus.Builder status = PoolStatus.newBuilder();
 
     private WorkerStatus.Builder worker(long gib) {
         WorkerStatus.Builder worker = status.addWorkersBuilder().setPresent(true);
-        worker.getHelloBuilder().setMemoryBytes(gib * GIB).setDecodeBytesPerSecond(16 * GIB);
+        worker.getHelloBuilder().setMemoryBytes(gib * GIB);
         return worker;
     }
 
-    private Fit fit() {
-        return new PoolCapacity(status.build()).fit("model", TEN_GIB);
+    private int hours() {
+        return new PoolCapacity(status.build()).hoursPerWeek(10 * GIB);
     }
 
     @Test
-    void aSpareMeansThatTheLargestMachineMayLeave() {
-        worker(6);
-        assertThat(fit().verdict()).isEqualTo("needs 4.0 GiB more");
-        worker(12);
-        assertThat(fit().verdict()).isEqualTo("fits");
-        worker(4);
-        assertThat(fit().verdict()).isEqualTo("fits with a spare");
-    }
-
-    @Test
-    void theSpeedCountsWeightsAndLinks() {
-        worker(12);
-        assertThat(fit().tokensPerSecond()).isEqualTo(2);
-        status.clearWorkers();
-        worker(5).addLatenciesBuilder().setMicros(250_000);
-        worker(5);
-        assertThat(fit().tokensPerSecond()).isEqualTo(1);
+    void onlyPinnedModelsOfOtherNamesKeepTheirMemory() {
+        worker(16);
+        status.addModelsBuilder().setModelId("other@1").setNeededBytes(9 * GIB).setPinned(true);
+        status.addModelsBuilder().setModelId("large@1").setNeededBytes(GIB).setPinned(true);
+        status.addModelsBuilder().setModelId("idle@1").setNeededBytes(5 * GIB);
+        assertThat(new PoolCapacity(status.build()).pinnedBytes("large")).isEqualTo(9 * GIB);
+        status.getWorkersBuilder(0).getHelloBuilder().setMemoryBytes(8 * GIB);
+        assertThat(new PoolCapacity(status.build()).pinnedBytes("large")).isEqualTo(8 * GIB);
     }
 
     @Test
@@ -53,13 +43,13 @@ class PoolCapacityTest {
         mondayMorning[0] = (byte) 0xff;
         worker(6);
         worker(6).setPresent(false);
-        assertThat(fit().hoursPerWeek()).isZero();
+        assertThat(hours()).isZero();
         worker(6)
                 .setPresent(false)
                 .setPaused(true)
                 .getTermsBuilder()
                 .setOpenHours(ByteString.copyFrom(mondayMorning));
-        assertThat(fit().hoursPerWeek()).isEqualTo(8);
+        assertThat(hours()).isEqualTo(8);
     }
 
     @Test

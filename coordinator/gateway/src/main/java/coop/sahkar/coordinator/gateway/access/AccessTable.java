@@ -144,11 +144,13 @@ public final class AccessTable {
                                     "/v1/pool/machines",
                                     "/v1/pool/capacity",
                                     "/v1/pool/events")
+                            .grpc(ModelsGrpc.getListFitsMethod())
                             .visitors(
                                     LABELS_UNLESS_NONE,
                                     "This pool's status is visible to callers with an API key only."),
                     row("Check whether a model fits", MEMBER_OR_HOST)
                             .get("/v1/fit")
+                            .grpc(ModelsGrpc.getFitMethod())
                             .forbidden(
                                     "Only members can have a model checked; use a member's API key."));
 
@@ -325,6 +327,8 @@ public final class AccessTable {
                                     DirectLinksGrpc.getRendezvousMethod()),
                     row("Carry relayed data, read a manifest", ANY_NODE)
                             .grpc(RelayGrpc.getCarryMethod(), ModelsGrpc.getGetManifestMethod()),
+                    row("Check whether a model fits", ANY_NODE)
+                            .grpc(ModelsGrpc.getFitForNodeMethod()),
                     row("Publish a model", PUBLISHER_NODE)
                             .grpc(ModelsGrpc.getPublishMethod(), PublishersGrpc.getOfferMethod()),
                     row("Manage the cluster, take a backup", COORDINATOR_NODE)

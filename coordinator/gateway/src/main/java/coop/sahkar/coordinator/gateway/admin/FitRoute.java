@@ -2,20 +2,23 @@ package coop.sahkar.coordinator.gateway.admin;
 
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.GatewayPool;
-import coop.sahkar.coordinator.control.ModelFacts;
+import coop.sahkar.coordinator.control.ModelFits;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.operator.OperatorTools;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.model.capacity.Candidate;
-import coop.sahkar.model.capacity.PoolCapacity;
-import coop.sahkar.model.capacity.WellKnownModels;
+import coop.sahkar.model.capacity.Fits;
+import coop.sahkar.proto.Problem;
 import java.io.IOException;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
@@ -48,12 +51,15 @@ final class FitRoute {
                     "model must be a published model, a file on this machine, or hf.co/USER/REPO:Q4_K_M.");
         }
         try {
-            Optional<Candidate> known = known(reference);
+            Optional<Candidate> known =
+                    ModelFits.find(state(), reference)
+                            .or(() -> Optional.ofNullable(inspected.get(reference)));
             Candidate model = known.isPresent() ? known.get() : inspect(reference);
-            return Json.response(
-                    200,
-                    new PoolCapacity(pool.status()).fit(model.name(), model.size()).fields(model));
-        } catch (IOException e) {
+            return HttpResponse.of(
+                    pool.fit(model)
+                            .thenApply(fit -> Json.response(200, Fits.fields(fit)))
+                            .exceptionally(FitRoute::overloaded));
+        } catch (IOException | IllegalArgumentException e) {
             throw new InvalidRequestException("model", String.valueOf(e.getMessage()));
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
@@ -61,22 +67,17 @@ final class FitRoute {
         }
     }
 
-    private Optional<Candidate> known(String reference) {
-        return pool.accessControl().accounts().localState().modelsNamed(reference).stream()
-                .findFirst()
-                .map(model ->
-                        new Candidate(
-                                model.manifest().name(),
-                                model.id(),
-                                model.manifest().fileBytes(),
-                                ModelFacts.of(model).card().licence(),
-                                model.manifest().contextLength(),
-                                ModelFacts.sizeOf(model)))
-                .or(() -> Optional.ofNullable(inspected.get(reference)))
-                .or(() ->
-                        WellKnownModels.ALL.stream()
-                                .filter(model -> model.reference().equals(reference))
-                                .findFirst());
+    /** Responds to a full queue of plans, and rethrows any other failure. */
+    static HttpResponse overloaded(Throwable thrown) {
+        if (thrown.getCause() instanceof RejectedExecutionException busy) {
+            return OpenAiErrors.response(
+                    Problem.of(Problem.Kind.OVERLOADED, String.valueOf(busy.getMessage())));
+        }
+        throw new CompletionException(thrown);
+    }
+
+    private PoolState state() {
+        return pool.accessControl().accounts().localState();
     }
 
     private Candidate inspect(String reference) throws IOException, InterruptedException {
@@ -84,7 +85,7 @@ final class FitRoute {
             throw new IOException("Another model is being checked; try again in a moment.");
         }
         try {
-            Candidate model = tools.inspect(reference);
+            Candidate model = ModelFits.candidate(state(), tools.inspect(reference), reference);
             if (inspected.size() >= MAX_CACHED) {
                 inspected.clear();
             }

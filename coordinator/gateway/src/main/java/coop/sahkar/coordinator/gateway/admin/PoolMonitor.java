@@ -6,7 +6,6 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
-import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
@@ -23,11 +22,11 @@ import coop.sahkar.coordinator.gateway.page.PoolEventLog;
 import coop.sahkar.coordinator.gateway.page.PoolSummary;
 import coop.sahkar.coordinator.gateway.page.WorkerListing;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
-import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
-import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.ArrayList;
@@ -138,34 +137,20 @@ public final class PoolMonitor implements AutoCloseable {
 
     /** {@code GET /v1/pool/capacity}. */
     HttpResponse capacity(PageVisibility visibility) {
-        return respondAsync(() -> {
-            Snapshot _ = freshSnapshot(visibility);
-            PoolCapacity capacity = new PoolCapacity(status);
-            Map<String, Object> fields = new LinkedHashMap<>();
-            fields.put("object", "list");
-            fields.put("lent_bytes", capacity.lentBytes());
-            fields.put(
-                    "unavailable",
-                    Outages.unavailable(status).stream()
-                            .map(model -> {
-                                String name = ModelNames.of(model.getModelId());
-                                return Map.of(
-                                        "name",
-                                        name,
-                                        "missing_bytes",
-                                        capacity.fit(
-                                                        name,
-                                                        new ModelSize(model.getNeededBytes(), 0, 1))
-                                                .missingBytes());
-                            })
-                            .toList());
-            fields.put(
-                    "data",
-                    WellKnownModels.ALL.stream()
-                            .map(model -> capacity.fit(model.name(), model.size()).fields(model))
-                            .toList());
-            return HttpData.wrap(Json.bytes(fields));
-        });
+        return HttpResponse.of(
+                pool.listFits()
+                        .thenApply(fits -> respondAsync(() -> capacityJson(fits, visibility)))
+                        .exceptionally(FitRoute::overloaded));
+    }
+
+    private HttpData capacityJson(ListFitsReply fits, PageVisibility visibility) {
+        Snapshot _ = freshSnapshot(visibility);
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("object", "list");
+        fields.put("lent_bytes", new PoolCapacity(status).lentBytes());
+        fields.put("unavailable", fits.getUnavailableList().stream().map(Fits::fields).toList());
+        fields.put("data", fits.getWellKnownList().stream().map(Fits::fields).toList());
+        return HttpData.wrap(Json.bytes(fields));
     }
 
     private HttpResponse respondAsync(Supplier<HttpData> body) {

@@ -7,11 +7,15 @@ import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ListFitsReply;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.SignedTicket;
 import java.net.InetSocketAddress;
 import java.util.List;
@@ -19,6 +23,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -120,5 +125,15 @@ public abstract class StubGatewayPool implements GatewayPool {
     @Override
     public long sunsetAtMillis(String model) {
         return 0;
+    }
+
+    @Override
+    public CompletableFuture<ModelFit> fit(Candidate model) {
+        return CompletableFuture.completedFuture(new PoolCapacity(status()).compareMemory(model));
+    }
+
+    @Override
+    public CompletableFuture<ListFitsReply> listFits() {
+        return CompletableFuture.completedFuture(ListFitsReply.getDefaultInstance());
     }
 }

@@ -2,7 +2,15 @@
 
 import { getJson } from "./api.js";
 import { section, Table } from "./controls.js";
-import { bidiIsolate, formatBytes, formatNumber, formatTime, t } from "./i18n.js";
+import {
+  bidiIsolate,
+  formatBytes,
+  formatDuration,
+  formatMachineCount,
+  formatNumber,
+  formatTime,
+  t,
+} from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { useAction, useFetch } from "./requests.js";
 
@@ -12,9 +20,18 @@ import { useAction, useFetch } from "./requests.js";
  * @property {string} reference
  * @property {number} file_bytes
  * @property {string} licence
- * @property {number} context_length
+ * @property {number} wanted_context
+ * @property {number} planned_context
+ * @property {boolean} fits
  * @property {number} needed_bytes
  * @property {number} missing_bytes
+ * @property {number} context_missing_bytes
+ * @property {boolean} memory_suffices
+ * @property {string} shortfall
+ * @property {number} added_donors
+ * @property {number} first_turn_tokens
+ * @property {number} first_turn_seconds
+ * @property {number} download_seconds
  * @property {boolean} has_spare
  * @property {number} estimated_tokens_per_second
  * @property {number} hours_per_week
@@ -28,9 +45,53 @@ const MACHINE_GIGABYTES = [8, 16, 32];
 
 /** @param {Fit} fit */
 function verdict(fit) {
-  return fit.missing_bytes > 0
-    ? h("span", { class: "state" }, t("needsMore", { size: formatMemory(fit.missing_bytes) }))
-    : h("span", { class: "good" }, t(fit.has_spare ? "fitsWithSpare" : "fits"));
+  if (fit.fits) {
+    return h("span", { class: "good" }, t(fit.has_spare ? "fitsWithSpare" : "fits"));
+  }
+  const size = formatMemory(fit.missing_bytes);
+  return fit.memory_suffices
+    ? h("span", { lang: "en" }, fit.shortfall)
+    : h("span", { class: "state" }, t("needsMore", { size }));
+}
+
+/** @param {Fit} fit */
+function memory(fit) {
+  const wanted = { count: fit.wanted_context, size: formatMemory(fit.needed_bytes) };
+  return [
+    h("small", {}, t("takesMemory", wanted)),
+    fit.context_missing_bytes > 0 &&
+      h(
+        "small",
+        {},
+        t("contextReduced", {
+          count: fit.planned_context,
+          wanted: fit.wanted_context,
+          size: formatMemory(fit.context_missing_bytes),
+        }),
+      ),
+  ];
+}
+
+/** Rounds to whole seconds, minutes or hours. @param {number} seconds */
+function formatEstimate(seconds) {
+  const unit = [3600, 60].find((length) => seconds >= 2 * length) ?? 1;
+  return formatDuration(Math.round(seconds / unit) * unit * 1000);
+}
+
+/** @param {Fit} fit */
+function speed(fit) {
+  if (fit.first_turn_tokens === 0) {
+    return "–";
+  }
+  const firstTurn = { time: formatEstimate(fit.first_turn_seconds), count: fit.first_turn_tokens };
+  return [
+    t("aboutTokensPerSecond", {
+      speed: formatNumber(fit.estimated_tokens_per_second, { maximumSignificantDigits: 2 }),
+    }),
+    h("small", {}, t("firstTurn", firstTurn)),
+    fit.added_donors > 0 &&
+      h("small", {}, t("withAddedMachines", { count: formatMachineCount(fit.added_donors) })),
+  ];
 }
 
 /**
@@ -48,13 +109,13 @@ function FitTable({ fits, onChoose }) {
     key: fit.reference,
     cells: [
       [h("bdi", {}, fit.name), h("small", {}, h("bdi", {}, fit.licence || t("noLicence")))],
-      [verdict(fit), h("small", {}, t("takesMemory", { size: formatMemory(fit.needed_bytes) }))],
-      [formatBytes(fit.file_bytes), h("small", {}, t("upToTokens", { count: fit.context_length }))],
-      fit.missing_bytes > 0
-        ? "–"
-        : t("aboutTokensPerSecond", {
-            speed: formatNumber(fit.estimated_tokens_per_second, { maximumSignificantDigits: 2 }),
-          }),
+      [verdict(fit), memory(fit)],
+      [
+        formatBytes(fit.file_bytes),
+        fit.download_seconds > 0 &&
+          h("small", {}, t("downloadTime", { time: formatEstimate(fit.download_seconds) })),
+      ],
+      speed(fit),
       t("countOf", { count: fit.hours_per_week, total: 168 }),
       ...(onChoose
         ? [
@@ -139,13 +200,14 @@ export function OneMoreMachine() {
   const gains = MACHINE_GIGABYTES.flatMap((gigabytes, index) => {
     const smaller = (MACHINE_GIGABYTES[index - 1] ?? 0) * GIB;
     const names = fits
+      .filter((fit) => !fit.memory_suffices)
       .filter((fit) => fit.missing_bytes > smaller && fit.missing_bytes <= gigabytes * GIB)
       .map((fit) => bidiIsolate(fit.name));
     return names.length > 0
       ? [t("withOneMore", { size: formatBytes(gigabytes * GIB), models: names.join(", ") })]
       : [];
   });
-  const unprotected = fits.findLast((fit) => fit.missing_bytes === 0 && fit.has_spare === false);
+  const unprotected = fits.findLast((fit) => fit.fits && !fit.has_spare);
   if (unprotected) {
     gains.push(t("withOneMoreSpare", { model: bidiIsolate(unprotected.name) }));
   }

@@ -149,7 +149,8 @@ export function describeReducedContext(model) {
 
 /** @param {{ model: Model }} props */
 function Layers({ model }) {
-  const explanation = model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation);
+  const explanation =
+    model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation);
   if (!model.ready && !model.outage) {
     return explanation;
   }

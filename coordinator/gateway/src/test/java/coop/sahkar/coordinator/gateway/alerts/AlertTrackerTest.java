@@ -100,4 +100,14 @@ class AlertTrackerTest {
                 .hasSize(3)
                 .allMatch(text -> text.startsWith("The HTTPS certificate expires at 2030-01-16"));
     }
+
+    @Test
+    void aModelThatNeverRanIsNotDown() {
+        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, now);
+        PoolStatus.Builder status = status(ModelState.MODEL_STATE_UNAVAILABLE).toBuilder();
+        status.getModelsBuilder(0).setFirstLoad(true);
+        for (int i = 0; i < 10; i++, now += MINUTE) {
+            assertThat(tracker.update(status.build(), List.of(), Map.of(), now)).isEmpty();
+        }
+    }
 }

@@ -84,6 +84,15 @@ public final class OperatorOptions {
         return pool.http(address -> keyFor(CoordinatorAddress.parse(address)));
     }
 
+    public Transport transport() {
+        return pool.operatorTransport();
+    }
+
+    /** Returns the API key for a coordinator; empty if there is none. */
+    public Function<CoordinatorAddress, String> keys() {
+        return this::keyFor;
+    }
+
     /** Makes the call on the first available coordinator. */
     public <T> T call(Function<AccountsBlockingStub, T> rpc) {
         return callUntil(rpc, _ -> true);

@@ -89,7 +89,9 @@ public record Finding(
         if (value instanceof Number number) {
             long amount = number.longValue();
             if (name.endsWith("_bytes")) {
-                return ByteSizes.format(amount);
+                return name.equals("missing_bytes")
+                        ? ByteSizes.formatRoundedUp(amount)
+                        : ByteSizes.format(amount);
             }
             if (name.endsWith("_millis")) {
                 return SpokenTime.of(amount);

@@ -1,20 +1,21 @@
 package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.deploy.terminal.Table;
-import coop.sahkar.model.capacity.Candidate;
-import coop.sahkar.model.capacity.Fit;
+import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.SpokenTime;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.List;
 import java.util.Locale;
+import java.util.stream.Collectors;
 
 /** Shows how models would fit into a pool. */
 final class FitTable {
     private FitTable() {}
 
-    static String of(List<Candidate> models, PoolStatus status) {
-        PoolCapacity capacity = new PoolCapacity(status);
+    static String of(List<ModelFit> fits, PoolStatus status) {
         Table table =
                 new Table(
                         "MODEL",
@@ -24,25 +25,55 @@ final class FitTable {
                         "CONTEXT",
                         "FIT",
                         "TOKENS/S",
+                        "FIRST TURN",
+                        "DOWNLOAD",
                         "HOURS");
-        for (Candidate model : models) {
-            Fit fit = capacity.fit(model.name(), model.size());
+        for (ModelFit fit : fits) {
+            boolean estimated = fit.getTokensPerSecond() > 0;
             table.row(
-                    model.name(),
-                    ByteSizes.format(model.fileBytes()),
-                    ByteSizes.formatRoundedUp(model.size().neededBytes()),
-                    model.licence().isEmpty() ? "unspecified" : model.licence(),
-                    model.contextLength(),
-                    fit.verdict(),
-                    fit.missingBytes() > 0
-                            ? ""
-                            : String.format(
-                                    Locale.ROOT,
-                                    fit.tokensPerSecond() < 10 ? "~%.1f" : "~%.0f",
-                                    fit.tokensPerSecond()),
-                    status.getAnonymized() ? "" : fit.hoursPerWeek());
+                    fit.getName(),
+                    ByteSizes.format(fit.getFileBytes()),
+                    ByteSizes.formatRoundedUp(fit.getNeededBytes()),
+                    fit.getLicence().isEmpty() ? "unspecified" : fit.getLicence(),
+                    fit.getContextTokens() > 0 ? fit.getContextTokens() : fit.getWantedContext(),
+                    Fits.verdict(fit)
+                            + (fit.getAddedDonors() > 0 ? " (%s)".formatted(donors(fit, "")) : ""),
+                    estimated ? "~" + speed(fit) : "",
+                    estimated ? duration(fit.getFirstTurnSeconds()) : "",
+                    estimated ? duration(fit.getDownloadSeconds()) : "",
+                    status.getAnonymized() ? "" : fit.getHoursPerWeek());
         }
-        return "With the %s that online workers lend:\n%sTOKENS/S is an estimate. HOURS of a week's %d are covered by the donors' schedules.\n"
-                .formatted(ByteSizes.format(capacity.lentBytes()), table, PoolCapacity.WEEK_HOURS);
+        int turnTokens = fits.stream().mapToInt(ModelFit::getFirstTurnTokens).max().orElse(0);
+        return "With the %s that online workers lend:\n%s"
+                        .formatted(ByteSizes.format(new PoolCapacity(status).lentBytes()), table)
+                + (turnTokens == 0
+                        ? ""
+                        : "Speeds and times are estimates. FIRST TURN is for a prompt of up to %d tokens.\n"
+                                .formatted(turnTokens))
+                + (fits.stream().anyMatch(fit -> fit.getAddedDonors() > 0)
+                        ? "For a model that does not fit, they assume that many more donors like the present ones.\n"
+                        : "")
+                + "HOURS of a week's %d are covered by the donors' schedules.\n"
+                        .formatted(PoolCapacity.WEEK_HOURS)
+                + fits.stream()
+                        .filter(fit -> !fit.getShortfall().isEmpty() && fit.getMemorySuffices())
+                        .map(fit -> fit.getShortfall() + "\n")
+                        .collect(Collectors.joining());
+    }
+
+    static String donors(ModelFit fit, String adjective) {
+        return "%d %sdonor%s"
+                .formatted(fit.getAddedDonors(), adjective, fit.getAddedDonors() == 1 ? "" : "s");
+    }
+
+    static String speed(ModelFit fit) {
+        return String.format(
+                Locale.ROOT,
+                fit.getTokensPerSecond() < 10 ? "%.1f" : "%.0f",
+                fit.getTokensPerSecond());
+    }
+
+    static String duration(double seconds) {
+        return SpokenTime.of((long) Math.ceil(seconds * 1_000));
     }
 }

@@ -6,7 +6,6 @@ import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.terminal.Progress;
@@ -59,11 +58,7 @@ public final class HubModelResolver {
                         "Workers need this machine to fetch %s; run 'sahkar publish %s' first."
                                 .formatted(modelName, modelName));
             }
-            note.accept(
-                    MemoryEstimate.describe(
-                            origin,
-                            name,
-                            PoolCalls.status(pool.addresses(), pool.publisherTransport())));
+            MemoryEstimate.report(origin, name, pool, note);
             String id = existing.isPresent() ? existing.get().id() : publish(origin, pool, note);
             ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), id, false);
             return id;

@@ -2,84 +2,64 @@ package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
-import coop.sahkar.model.capacity.Candidate;
-import coop.sahkar.model.capacity.ModelCard;
-import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.gguf.GgufException;
-import coop.sahkar.model.gguf.GgufModel;
-import coop.sahkar.model.gguf.GgufTensor;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
-import coop.sahkar.model.gguf.Metadata;
-import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.PoolStatus;
+import java.util.function.Consumer;
 
 /**
- * Says how much pool memory a model needs, from its header alone. Printed before the model is read,
+ * Says how a model would run in the pool, from its header alone. Printed before the model is read,
  * so that the user does not wait for hours in vain.
  */
 public final class MemoryEstimate {
     private MemoryEstimate() {}
 
     /**
-     * Measures an opened model.
+     * Builds an opened model's manifest without reading its weights.
      *
      * @param name the name to publish under; empty for the model's default name
      * @throws CommandFailure if no pool could serve the model
      */
-    public static Candidate inspect(ModelOrigin origin, String name, String reference) {
-        String modelName = name.isEmpty() ? origin.defaultName() : name;
-        GgufModel model = origin.model();
+    public static GgufManifest inspect(ModelOrigin origin, String name) {
         try {
-            new ManifestBuilder(model, modelName, "").check();
-            ModelSizes sizes = ModelSizes.of(model, origin.projector());
-            Metadata metadata = model.metadata();
-            String prefix = metadata.text("general.architecture").orElse("") + ".";
-            int context =
-                    Math.clamp(
-                            metadata.integer(prefix + "context_length").orElse(0),
-                            1,
-                            Integer.MAX_VALUE);
-            double usedExperts =
-                    (double) metadata.integer(prefix + "expert_used_count").orElse(0)
-                            / Math.max(1, metadata.integer(prefix + "expert_count").orElse(0));
-            double expertShare =
-                    (double)
-                                    model.tensors().stream()
-                                            .filter(tensor -> tensor.name().contains("_exps."))
-                                            .mapToLong(GgufTensor::bytes)
-                                            .sum()
-                            / model.fileBytes();
-            return new Candidate(
-                    modelName,
-                    reference,
-                    model.fileBytes(),
-                    ModelCard.of(metadata).licence(),
-                    context,
-                    ModelSize.of(
-                            sizes.footprint(),
-                            sizes.splitPoints(),
-                            context,
-                            1 - expertShare * (1 - usedExperts)));
+            GgufManifest manifest =
+                    new ManifestBuilder(
+                                    origin.model(),
+                                    name.isEmpty() ? origin.defaultName() : name,
+                                    "")
+                            .buildWithoutDigests();
+            return origin.projector().isPresent()
+                    ? ManifestBuilder.addProjector(manifest, origin.projector().get())
+                    : manifest;
         } catch (GgufException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    /** Describes the estimate for an opened model; see {@link #inspect}. */
-    public static String describe(ModelOrigin origin, String name, PoolStatus pool) {
-        Candidate model = inspect(origin, name, "");
-        return describe(model.size(), model.name(), pool);
+    /**
+     * Asks the pool's planner about an opened model, and reports the result; see {@link #inspect}.
+     */
+    static void report(ModelOrigin origin, String name, PoolOptions pool, Consumer<String> note) {
+        GgufManifest manifest = inspect(origin, name);
+        FitClient client = FitClient.ofPublisher(pool, note);
+        note.accept(describe(client.fit(manifest, 0), client.status()));
     }
 
     /** A pinned model of the same name is replaced, so its memory counts as free. */
-    static String describe(ModelSize size, String name, PoolStatus pool) {
+    public static String describe(ModelFit fit, PoolStatus pool) {
         PoolCapacity capacity = new PoolCapacity(pool);
         String needed =
-                "It takes about %s of memory in the pool"
-                        .formatted(ByteSizes.formatRoundedUp(size.neededBytes()));
+                "It takes about %s of memory in the pool with a context of %d tokens"
+                        .formatted(
+                                ByteSizes.formatRoundedUp(fit.getNeededBytes()),
+                                fit.getWantedContext());
         int workers = capacity.onlineWorkers();
         if (workers == 0) {
             return needed
@@ -87,7 +67,7 @@ public final class MemoryEstimate {
                             ? "."
                             : ". No worker is connected: the model is ready once workers lend that much.");
         }
-        long pinned = capacity.pinnedBytes(name);
+        long pinned = capacity.pinnedBytes(fit.getName());
         String lent =
                 "%s; %s %s%s."
                         .formatted(
@@ -100,13 +80,44 @@ public final class MemoryEstimate {
                                                 + (pinned < capacity.lentBytes()
                                                         ? ByteSizes.formatRoundedUp(pinned)
                                                         : ByteSizes.format(pinned)));
-        long missing = capacity.requiredBytes(name, size.neededBytes()) - capacity.lentBytes();
-        if (missing > 0) {
-            return "%s It needs %s more.".formatted(lent, ByteSizes.formatRoundedUp(missing));
+        return lent + verdict(fit) + speeds(fit);
+    }
+
+    private static String verdict(ModelFit fit) {
+        String missing = ByteSizes.formatRoundedUp(fit.getMissingBytes());
+        if (fit.getContextTokens() == 0) {
+            return fit.getMemorySuffices()
+                    ? " " + fit.getShortfall()
+                    : " It needs %s more.".formatted(missing);
         }
-        return size.unitBytes() > capacity.largestBytes()
-                ? "%s The model is ready once a single worker lends %s, which its largest indivisible part needs."
-                        .formatted(lent, ByteSizes.formatRoundedUp(size.unitBytes()))
-                : lent;
+        return fit.getContextTokens() < fit.getWantedContext()
+                ? " It gets a context of only %d tokens until workers lend %s more."
+                        .formatted(fit.getContextTokens(), missing)
+                : "";
+    }
+
+    private static String speeds(ModelFit fit) {
+        if (fit.getTokensPerSecond() == 0) {
+            return "";
+        }
+        return " %s about %s tokens/s, %s for a first turn of %d tokens, and %s for the download."
+                .formatted(
+                        fit.getAddedDonors() > 0
+                                ? "With %s like these, expect"
+                                        .formatted(FitTable.donors(fit, "more "))
+                                : "Expect",
+                        FitTable.speed(fit),
+                        FitTable.duration(fit.getFirstTurnSeconds()),
+                        fit.getFirstTurnTokens(),
+                        FitTable.duration(fit.getDownloadSeconds()));
+    }
+
+    /** Explains a context that is shorter than the wanted one. */
+    static String reducedContext(ModelCoverage model) {
+        return "Its context is %d tokens instead of %d, which need %s more memory."
+                .formatted(
+                        model.getContextLength(),
+                        model.getWantedContext(),
+                        ByteSizes.formatRoundedUp(model.getContextMissingBytes()));
     }
 }

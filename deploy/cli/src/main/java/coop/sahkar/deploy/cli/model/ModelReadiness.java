@@ -3,7 +3,10 @@ package coop.sahkar.deploy.cli.model;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.InferenceException;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.model.capacity.ModelStates;
@@ -115,6 +118,27 @@ final class ModelReadiness {
                                     && shard.getBytesTotal() > 0)) {
                 pendingAtNanos = System.nanoTime();
             }
+        }
+    }
+
+    /** States a published model's context; empty if it does not fit, or no coordinator responds. */
+    static Optional<String> describeContext(PoolOptions pool, String modelId) {
+        try (InferenceClient client = pool.client()) {
+            ModelCoverage model =
+                    coverage(
+                            PoolCalls.status(pool.addresses(), pool.publisherTransport()), modelId);
+            if (ModelStates.hasReducedContext(model)) {
+                return Optional.of(MemoryEstimate.reducedContext(model));
+            }
+            // The status of older coordinators has no context length.
+            return client.models().stream()
+                    .filter(listed ->
+                            listed.id().equals(modelId)
+                                    && model.getState() != ModelState.MODEL_STATE_UNAVAILABLE)
+                    .findFirst()
+                    .map(listed -> "Its context is %d tokens.".formatted(listed.contextLength()));
+        } catch (CommandFailure | InferenceException _) {
+            return Optional.empty();
         }
     }
 

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -16,9 +17,9 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.Outages;
-import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.model.store.publish.StoredCopy;
@@ -26,6 +27,7 @@ import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SetContextLengthReply;
@@ -33,6 +35,7 @@ import coop.sahkar.proto.v1.SetContextLengthRequest;
 import coop.sahkar.proto.v1.SetDraftModelReply;
 import coop.sahkar.proto.v1.SetDraftModelRequest;
 import coop.sahkar.proto.v1.SetPinnedRequest;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -41,6 +44,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.regex.Matcher;
@@ -88,6 +93,9 @@ import picocli.CommandLine.Parameters;
             "  sahkar models draft large-model --none        remove the draft model"
         })
 public final class ModelsCommand extends Subcommand {
+    /** The list does not wait long for the plans below it. */
+    private static final int LIST_FITS_TIMEOUT_SECONDS = 15;
+
     private static final Pattern CONTEXT_LENGTH = Pattern.compile("([1-9][0-9]{0,9})([kK]?)");
 
     enum Action {
@@ -120,7 +128,7 @@ public final class ModelsCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "",
             description =
-                    "The model's name, or its id. fit: a file or a hub model, as for 'sahkar publish'; default: well-known models.")
+                    "The model's name, or its id. fit: also a file or a hub model, as for 'sahkar publish'; default: well-known models.")
     private String model = "";
 
     @Parameters(
@@ -129,7 +137,7 @@ public final class ModelsCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "",
             description =
-                    "draft: the draft model's name or id. context: the tokens, such as 32768 or 32k.")
+                    "draft: the draft model's name or id. context and fit: the context length, such as 32768 or 32k.")
     private String value = "";
 
     @Option(
@@ -149,9 +157,12 @@ public final class ModelsCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
-        if (action != Action.DRAFT && action != Action.CONTEXT && (none || !value.isEmpty())) {
+        if (action != Action.DRAFT
+                && action != Action.CONTEXT
+                && (none || (action != Action.FIT && !value.isEmpty()))) {
             throw new CommandFailure(
-                    ExitCode.USAGE, "Only draft and context take a value, or --none; see --help.");
+                    ExitCode.USAGE,
+                    "Only draft and context take a value, or --none, and fit a context length; see --help.");
         }
         return switch (action) {
             case LIST -> list();
@@ -242,29 +253,76 @@ public final class ModelsCommand extends Subcommand {
     }
 
     private int fit() throws InterruptedException {
-        PoolStatus status = operator.status();
-        List<Candidate> models = model.isEmpty() ? WellKnownModels.ALL : List.of(inspect());
-        PoolCapacity capacity = new PoolCapacity(status);
+        int tokens =
+                value.isEmpty()
+                        ? 0
+                        : parseContext()
+                                .orElseThrow(() ->
+                                        new CommandFailure(
+                                                ExitCode.USAGE,
+                                                "Specify a context length such as 32768 or 32k."));
+        FitClient planner = planner(operator.status());
+        List<ModelFit> fits =
+                model.isEmpty() ? planner.wellKnown() : List.of(fitOne(planner, tokens));
         output.print(
                 out(),
-                () ->
-                        models.stream()
-                                .map(one -> capacity.fit(one.name(), one.size()).fields(one))
-                                .toList(),
-                () -> FitTable.of(models, status));
+                () -> fits.stream().map(Fits::fields).toList(),
+                () -> FitTable.of(fits, planner.status()));
         return ExitCode.OK;
     }
 
-    private Candidate inspect() throws InterruptedException {
-        for (Candidate known : WellKnownModels.ALL) {
-            if (known.name().equalsIgnoreCase(model)) {
-                note("Publish it as " + known.reference());
-                return known;
+    private FitClient planner(PoolStatus status) {
+        return new FitClient(
+                operator.pool().addresses(),
+                operator.transport(),
+                operator.keys(),
+                status,
+                this::note);
+    }
+
+    private ModelFit fitOne(FitClient planner, int tokens) throws InterruptedException {
+        boolean published =
+                !new File(model).isFile()
+                        && !ModelNames.match(
+                                        model,
+                                        planner.status().getModelsList(),
+                                        ModelCoverage::getModelId,
+                                        _ -> true)
+                                .isEmpty();
+        Optional<Candidate> known =
+                WellKnownModels.find(model)
+                        .filter(found -> !published && !found.reference().equals(model));
+        known.ifPresent(found -> note("Publish it as " + found.reference()));
+        if (known.isPresent() && tokens == 0) { // The list needs no key.
+            Optional<ModelFit> listed =
+                    planner.wellKnown().stream()
+                            .filter(fit -> fit.getName().equalsIgnoreCase(model))
+                            .findFirst();
+            if (listed.isPresent()) {
+                return listed.get();
             }
         }
-        try (ModelOrigin origin = ModelLocator.open(model, System.getenv(), _ -> {})) {
-            return MemoryEstimate.inspect(origin, "", model);
+        if (published || known.isPresent()) {
+            return planner.fit(model, tokens)
+                    .orElseThrow(() ->
+                            new CommandFailure(
+                                    ExitCode.FAILED,
+                                    "Only the planner can check a published model; specify its file instead."));
         }
+        try (ModelOrigin origin = ModelLocator.open(model, System.getenv(), _ -> {})) {
+            return planner.fit(MemoryEstimate.inspect(origin, ""), tokens).toBuilder()
+                    .setReference(model)
+                    .build();
+        }
+    }
+
+    private OptionalInt parseContext() {
+        Matcher length = CONTEXT_LENGTH.matcher(value.replaceAll("[,_\\s]", ""));
+        if (!length.matches()) {
+            return OptionalInt.empty();
+        }
+        long tokens = Long.parseLong(length.group(1)) * (length.group(2).isEmpty() ? 1 : 1024);
+        return OptionalInt.of(Math.clamp(tokens, 0, Integer.MAX_VALUE));
     }
 
     private int setDraftModel() {
@@ -291,19 +349,18 @@ public final class ModelsCommand extends Subcommand {
 
     private int setContextLength() {
         requireModel();
-        Matcher length = CONTEXT_LENGTH.matcher(value.replaceAll("[,_\\s]", ""));
-        if (none ? !value.isEmpty() : !length.matches()) {
+        OptionalInt tokens = parseContext();
+        if (none ? !value.isEmpty() : tokens.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Specify the context length of %s, such as 32768 or 32k, or use --none."
                             .formatted(model));
         }
-        long tokens =
-                none ? 0 : Long.parseLong(length.group(1)) * (length.group(2).isEmpty() ? 1 : 1024);
+
         SetContextLengthRequest request =
                 SetContextLengthRequest.newBuilder()
                         .setModel(model)
-                        .setTokens(Math.clamp(tokens, 0, Integer.MAX_VALUE))
+                        .setTokens(tokens.orElse(0))
                         .build();
         SetContextLengthReply reply = operator.call(stub -> stub.setContextLength(request));
         output.print(
@@ -358,7 +415,12 @@ public final class ModelsCommand extends Subcommand {
                                 + unpublishedCopies(status)
                                 + (status.getWorkersCount() == 0
                                         ? ""
-                                        : "\n" + FitTable.of(WellKnownModels.ALL, status)));
+                                        : "\n"
+                                                + FitTable.of(
+                                                        planner(status)
+                                                                .wellKnown(
+                                                                        LIST_FITS_TIMEOUT_SECONDS),
+                                                        status)));
         return ExitCode.OK;
     }
 
@@ -376,6 +438,11 @@ public final class ModelsCommand extends Subcommand {
                     model.blockCount(),
                     model.contextLength(),
                     state(model, coverage));
+            if (ModelStates.hasReducedContext(coverage)) {
+                explanations.append(
+                        "%s: %s\n"
+                                .formatted(model.name(), MemoryEstimate.reducedContext(coverage)));
+            }
             if (!coverage.getCopy().getProblem().isEmpty()) {
                 explanations.append(
                         "%s: the coordinator keeps no copy: %s.\n"
@@ -427,6 +494,10 @@ public final class ModelsCommand extends Subcommand {
         fields.put("file_bytes", model.fileBytes());
         fields.put("block_count", model.blockCount());
         fields.put("context_length", model.contextLength());
+        fields.put("wanted_context", Math.max(model.contextLength(), coverage.getWantedContext()));
+        fields.put(
+                "context_missing_bytes",
+                ModelStates.hasReducedContext(coverage) ? coverage.getContextMissingBytes() : 0);
         fields.put("ready", model.ready());
         fields.put("state", ModelStates.label(coverage.getState(), model.ready()));
         fields.put("pinned", coverage.getPinned());

@@ -6,7 +6,6 @@ import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
 import coop.sahkar.deploy.cli.connect.ListenOptions;
-import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -195,11 +194,7 @@ public final class PublishCommand extends Subcommand {
             ModelOrigin origin = open(lifetime);
             InferenceClient client = lifetime.add(pool.client());
             client.models(); // Fails fast if no coordinator is reachable.
-            note(
-                    MemoryEstimate.describe(
-                            origin,
-                            name,
-                            PoolCalls.status(pool.addresses(), pool.publisherTransport())));
+            MemoryEstimate.report(origin, name, pool, this::note);
             boolean serve = stay || needsServing(origin);
             List<String> hintsWithoutRelay = new ArrayList<>();
             if (serve) {
@@ -239,6 +234,7 @@ public final class PublishCommand extends Subcommand {
     }
 
     private void finish(String modelId, ResourceScope lifetime) throws InterruptedException {
+        ModelReadiness.describeContext(pool, modelId).ifPresent(this::note);
         if (stay) {
             note("Serving %s until Ctrl-C.".formatted(modelReference));
             lifetime.await();

@@ -461,7 +461,7 @@ public final class WeekSimulation implements PlanOutcome {
 
     private void countShrunkContexts() {
         for (ModelRecord model : state.models().values()) {
-            int tokens = contextLimits.maxTokens(state, model);
+            int tokens = contextLimits.maxTokens(state, model, controller.shortContexts());
             Integer previous = listedContexts.put(model.id(), tokens);
             int before = previous == null ? state.contextLength(model) : previous;
             if (tokens < before) {

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.server.coordinator;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.control.ModelFits;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.cli.connect.CoordinatorStatuses;
@@ -16,10 +17,12 @@ import coop.sahkar.deploy.cli.model.ModelLocator;
 import coop.sahkar.deploy.cli.model.PublishCommand;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.gguf.GgufFileName;
 import coop.sahkar.model.gguf.PartName;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Sidecars;
+import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.model.store.publish.Publication;
@@ -35,6 +38,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -204,21 +208,34 @@ final class LocalOperatorTools implements OperatorTools {
     }
 
     @Override
-    public Candidate inspect(String model) throws IOException, InterruptedException {
+    public byte[] inspect(String model) throws IOException, InterruptedException {
         try (ModelOrigin origin =
                 ModelLocator.open(model, publishableFile(model), System.getenv(), _ -> {})) {
-            return MemoryEstimate.inspect(origin, "", model);
+            return encodedManifest(origin);
         } catch (CommandFailure e) {
             throw new IOException(e.getMessage(), e);
         }
     }
 
-    private String describeMemoryNeeded(ModelOrigin origin) {
+    private static byte[] encodedManifest(ModelOrigin origin) throws IOException {
+        return ManifestCodec.encode(MemoryEstimate.inspect(origin, "")).toByteArray();
+    }
+
+    private String describeMemoryNeeded(ModelOrigin origin)
+            throws IOException, InterruptedException {
         try {
-            return MemoryEstimate.describe(origin, "", coordinator.status());
-        } catch (CommandFailure unsupported) {
+            Candidate model =
+                    ModelFits.candidate(coordinator.pool().state(), encodedManifest(origin), "");
+            PoolStatus status = coordinator.status();
+            return MemoryEstimate.describe(
+                    coordinator
+                            .fit(model)
+                            .exceptionally(_ -> new PoolCapacity(status).compareMemory(model))
+                            .get(),
+                    status);
+        } catch (CommandFailure | IllegalArgumentException | ExecutionException e) {
             origin.close();
-            throw unsupported;
+            throw new IOException(e.getMessage(), e);
         }
     }
 
