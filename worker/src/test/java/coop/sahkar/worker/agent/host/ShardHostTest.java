@@ -21,6 +21,7 @@ import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -33,11 +34,13 @@ import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.DesiredState;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
+import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.headservice.HeadHost;
 import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.ring.SessionDirectory;
+import coop.sahkar.worker.stage.Routes;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -318,6 +321,45 @@ class ShardHostTest {
                         () -> assertThat(host.shards().getFirst().key()).isEqualTo(key(2, 4)));
         await().untilAsserted(() -> assertThat(loader.open).hasValue(1));
         assertThat(head(2)).isEmpty();
+    }
+
+    @Test
+    void aLongBatchOutlastsTheDrainTimeout() throws Exception {
+        CompletableFuture<Boolean> computing = new CompletableFuture<>();
+        CompletableFuture<Boolean> mayFinish = new CompletableFuture<>();
+        loader.onCompute =
+                () -> {
+                    computing.complete(true);
+                    mayFinish.join();
+                };
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        List<RouteStage> route =
+                List.of(
+                        new RouteStage("w", "w.test:1", new Span(0, 2)),
+                        new RouteStage(
+                                "tail",
+                                "tail.test:1",
+                                new Span(2, Routes.even(1).getFirst().span().end())));
+        try {
+            head(2).orElseThrow()
+                    .start(
+                            Routes.start(
+                                    Routes.ticket(1, 1, route, 64),
+                                    1,
+                                    new int[] {1, 2, 1},
+                                    8,
+                                    new RecordingSink()));
+            await().until(computing::isDone);
+            host.assign(want(2));
+            awaitPhases(ShardPhase.DRAINING);
+            time.advance(Duration.ofSeconds(3));
+            assertThat(host.shards())
+                    .extracting(ShardStatus::phase)
+                    .containsExactly(ShardPhase.DRAINING);
+        } finally {
+            mayFinish.complete(true);
+        }
     }
 
     @Test

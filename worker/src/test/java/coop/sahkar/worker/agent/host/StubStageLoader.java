@@ -25,6 +25,10 @@ import org.jspecify.annotations.Nullable;
 final class StubStageLoader implements StageLoader {
     final List<Path> loaded = new CopyOnWriteArrayList<>();
     final AtomicInteger open = new AtomicInteger();
+
+    /** Runs in every batch. */
+    volatile Runnable onCompute = () -> {};
+
     volatile String refusal = "";
     volatile String tokenText = "";
     volatile String projectorRefusal = "";
@@ -50,7 +54,9 @@ final class StubStageLoader implements StageLoader {
                         options.kvCells(),
                         options.maxSequences(),
                         options.maxRows());
-        LoadedStage stage = new LoadedStage(new StubStage(shape), new ThreeTokens(tokenText));
+        LoadedStage stage =
+                new LoadedStage(
+                        new StubStage(shape, () -> onCompute.run()), new ThreeTokens(tokenText));
         return new Loaded() {
             @Override
             public void loadProjector(Path projector, int threads) throws StageException {
@@ -73,12 +79,14 @@ final class StubStageLoader implements StageLoader {
         };
     }
 
-    private record StubStage(StageShape shape) implements Stage {
+    private record StubStage(StageShape shape, Runnable onCompute) implements Stage {
         @Override
         public void branch(int from, int to, int shared, int end) {}
 
         @Override
-        public void compute(BatchInput rows) {}
+        public void compute(BatchInput rows) {
+            onCompute.run();
+        }
 
         @Override
         public MemorySegment hiddenStates() {
