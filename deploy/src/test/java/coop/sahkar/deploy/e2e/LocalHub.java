@@ -59,6 +59,13 @@ final class LocalHub implements AutoCloseable {
         return "hf.co/" + REPOSITORY;
     }
 
+    /** The file's download URL. */
+    String url() {
+        return "%s/%s/resolve/%s/%s"
+                .formatted(
+                        environment().get("HF_ENDPOINT"), REPOSITORY, COMMIT, file.getFileName());
+    }
+
     /** Whether downloads are paused at the byte limit. */
     boolean isPaused() {
         return sent.get() >= pauseAfterBytes;

@@ -449,6 +449,35 @@ class OnDemandIT {
     }
 
     @Test
+    void aPinnedModelAnswersWhileItsReplacementIsDownloaded() throws Exception {
+        Path corrected = edited(Distribution.bundledModel(), 1.5f);
+        try (InProcessPool pool = pool("one");
+                LocalHub web = new LocalHub(corrected, "", Files.size(corrected) / 2)) {
+            pool.run("models", "pin", "one");
+            String before = answering(pool, "one");
+            String id =
+                    pool.run(
+                                    "publish",
+                                    corrected.toString(),
+                                    "--name",
+                                    "one",
+                                    "--replace",
+                                    "--url",
+                                    web.url())
+                            .strip();
+            await().until(() ->
+                    web.isPaused() && coverage(pool, id).getExplanation().contains("is fetching"));
+            assertThat(states(pool)).containsEntry("one", "ready");
+            assertThat(answering(pool, "one")).isEqualTo(before);
+
+            web.release();
+            await().until(() -> !answering(pool, "one").equals(before));
+            assertThat(named(pool, "one"))
+                    .matches(model -> model.id().equals(id) && model.pinned());
+        }
+    }
+
+    @Test
     void aReplacementKeepsTheSettingsOfTheModelAndOfItsDraft() throws Exception {
         Path model = Distribution.bundledModel();
         Path draft = model.resolveSibling("sahkar-tiny-draft-F16.gguf");
@@ -498,21 +527,26 @@ class OnDemandIT {
                             ModelRecord::draftModelId)
                     .containsExactly(second, 2, 300, secondDraft);
 
-            String third =
-                    pool.run(
-                                    "publish",
-                                    corrected,
-                                    "--name",
-                                    "one",
-                                    "--replace",
-                                    "--no-chat-template",
-                                    "--min-stages",
-                                    "0")
-                            .strip();
-            assertThat(models.manifest(third).chatTemplate()).isEmpty();
-            assertThat(named(pool, "one").minStages()).isZero();
-            assertThat(pool.run("publish", corrected, "--name", "one").strip()).isEqualTo(third);
+            assertSettingsCanBeDropped(pool, models, corrected);
         }
+    }
+
+    private static void assertSettingsCanBeDropped(
+            InProcessPool pool, ModelsClient models, String file) throws Exception {
+        String id =
+                pool.run(
+                                "publish",
+                                file,
+                                "--name",
+                                "one",
+                                "--replace",
+                                "--no-chat-template",
+                                "--min-stages",
+                                "0")
+                        .strip();
+        assertThat(models.manifest(id).chatTemplate()).isEmpty();
+        assertThat(named(pool, "one").minStages()).isZero();
+        assertThat(pool.run("publish", file, "--name", "one").strip()).isEqualTo(id);
     }
 
     @Test
