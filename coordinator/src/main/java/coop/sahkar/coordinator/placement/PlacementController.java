@@ -105,7 +105,7 @@ public final class PlacementController {
 
     /**
      * Returns the shortfalls, plus reasons for models that are assigned but whose weights are
-     * unavailable.
+     * unavailable, and for replacements that would shorten a context.
      */
     public SortedMap<String, String> reasons() {
         SortedMap<String, String> reasons = new TreeMap<>(unavailableReasons);
@@ -167,6 +167,7 @@ public final class PlacementController {
             lastOrder = order;
             plan = target;
             unavailableReasons = ShortfallMessages.explainUnavailable(view);
+            unavailableReasons.putAll(Replacements.explainLostContexts(snapshot.state(), target));
             plansMade++;
             matchingGeneration = NONE;
             lastPlanned = view;

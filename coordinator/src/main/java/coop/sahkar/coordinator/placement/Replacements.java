@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.SpokenTime;
@@ -221,5 +222,34 @@ final class Replacements {
     /** Returns the failures of the replacements that have no memory, by model id. */
     Map<String, ReplacementFailure> failures() {
         return failures;
+    }
+
+    /**
+     * Explains, by model id, which replacements would have less context than their predecessors.
+     */
+    static Map<String, String> explainLostContexts(PoolState state, Plan plan) {
+        Map<String, String> reasons = new TreeMap<>();
+        for (ModelRecord model : state.models().values()) {
+            Plan.ShortContext context = plan.shortContexts().get(model.id());
+            ModelRecord previous = state.predecessor(model).orElse(null);
+            if (context == null
+                    || previous == null
+                    || plan.shortfalls().containsKey(previous.id())) {
+                continue;
+            }
+            Plan.ShortContext before = plan.shortContexts().get(previous.id());
+            int promised = before == null ? state.contextLength(previous) : before.tokens();
+            if (context.tokens() < promised) {
+                reasons.put(
+                        model.id(),
+                        "Its context would be %1$d tokens instead of %2$d. Lend %3$s more memory, or accept that with \"sahkar models context %4$s %1$d\"."
+                                .formatted(
+                                        context.tokens(),
+                                        promised,
+                                        ByteSizes.formatRoundedUp(context.missingBytes()),
+                                        model.manifest().name()));
+            }
+        }
+        return reasons;
     }
 }

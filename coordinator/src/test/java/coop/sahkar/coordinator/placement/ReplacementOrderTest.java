@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
@@ -21,6 +22,8 @@ import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.PublicationPhase;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.v1.Manifest;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -177,5 +180,54 @@ class ReplacementOrderTest {
         order(NEW, Phase.LOADING, 100, State.CONNECTED);
         order(NEW, Phase.LOADING, 100, State.GONE);
         assertFailed("stopped while loading");
+    }
+
+    @Test
+    void aReplacementThatWouldShortenTheContextWaitsUntilThatIsAccepted() {
+        PlacementController controller = decide(65_536);
+        assertThat(controller.reasons().get(NEW.id()))
+                .contains("instead of 65536", "sahkar models context m ");
+        assertThat(decide(controller.shortContexts().firstEntry().getValue().tokens()).reasons())
+                .isEmpty();
+    }
+
+    /** The worker has the memory for the old version, and the new one has larger KV entries. */
+    private PlacementController decide(int contextTokens) {
+        Manifest.Builder wire = Fixtures.manifest("m", 6).toBuilder().setContextLength(65_536);
+        ModelManifest small = ManifestReader.read(wire.build().toByteArray());
+        ModelManifest large =
+                ManifestReader.read(
+                        wire.setDigest(ByteString.fromHex(NEW.digest()))
+                                .setKvBytesPerPositionPerBlock(
+                                        8 * wire.getKvBytesPerPositionPerBlock())
+                                .build()
+                                .toByteArray());
+        SortedMap<String, ModelRecord> models = new TreeMap<>();
+        models.put(small.id(), model(small).withContextTokens(contextTokens));
+        models.put(
+                large.id(), model(large).withPinned(false).withPhase(PublicationPhase.REPLACING));
+        long memory = Footprints.of(small).memoryBytes(ALL, 65_536, KvMode.LEGACY);
+        PoolState state =
+                PoolStateFixture.of(
+                        Policy.DEFAULT,
+                        new TreeMap<>(Map.of("a", Fixtures.worker("a", memory, 1L << 30))),
+                        models,
+                        Placement.EMPTY,
+                        new TreeMap<>(),
+                        List.of());
+        WorkerPresence worker =
+                WorkerPresenceFixture.of("a", State.CONNECTED, now, List.of(), 0, Map.of());
+        PlacementController controller = new PlacementController();
+        for (int second = 0; second < 3; second++) {
+            var _ =
+                    controller.decide(
+                            PlacementSnapshotFixture.of(
+                                    state,
+                                    new TreeMap<>(Map.of("a", worker)),
+                                    new TreeSet<>(),
+                                    true,
+                                    now + 1000L * second));
+        }
+        return controller;
     }
 }

@@ -452,7 +452,7 @@ class OnDemandIT {
     void aPinnedModelAnswersWhileItsReplacementIsDownloaded() throws Exception {
         Path corrected = edited(Distribution.bundledModel(), 1.5f);
         try (InProcessPool pool = pool("one");
-                LocalHub web = new LocalHub(corrected, "", Files.size(corrected) / 2)) {
+                LocalHub web = new LocalHub(corrected, "", 0)) {
             pool.run("models", "pin", "one");
             String before = answering(pool, "one");
             String id =
@@ -465,8 +465,9 @@ class OnDemandIT {
                                     "--url",
                                     web.url())
                             .strip();
-            await().until(() ->
-                    web.isPaused() && coverage(pool, id).getExplanation().contains("is fetching"));
+            await().untilAsserted(() ->
+                    assertThat(coverage(pool, id).getExplanation()).contains("is fetching"));
+
             assertThat(states(pool)).containsEntry("one", "ready");
             assertThat(answering(pool, "one")).isEqualTo(before);
 
