@@ -32,6 +32,20 @@ class WeekSimulationTest {
         }
     }
 
+    /** Seed 2 has two models that do not fit at once. */
+    @Test
+    void largeModelsAreServedThroughRebootsWithFewDownloads() {
+        boolean campaign = Boolean.getBoolean("sahkar.campaign");
+        for (long seed = campaign ? 1 : 2; seed <= (campaign ? 8 : 2); seed++) {
+            WeekReport week =
+                    WeekSimulation.run(
+                            WeekScenario.realSize(seed), PoolCapacity.WEEK_HOURS, _ -> {});
+            assertThat(week.waitSeconds()).as(week.text()).hasSizeGreaterThan(1_000);
+            assertThat(week.missedTargets()).as(week.text()).isEmpty();
+            assertThat(week.shrunkContexts()).as(week.text()).isZero();
+        }
+    }
+
     @Test
     void aRealSizeWeekIsDeterminedByItsSeed() {
         List<String> trace = new ArrayList<>();
