@@ -87,6 +87,11 @@ public final class Liveness {
         return leases;
     }
 
+    /** Returns the announced Unix time at which a worker's pause ends; 0 if there is none. */
+    public long resumesAtMillis(String workerId) {
+        return leases.donor(workerId).resumesAtMillis();
+    }
+
     public PlannedPrefetches prefetches() {
         return prefetches;
     }

@@ -1,12 +1,12 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
-import coop.sahkar.proto.Span;
-import java.util.ArrayList;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.placement.PlanModel.Absence;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.SequencedMap;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 
@@ -17,12 +17,40 @@ import java.util.stream.Stream;
  */
 final class AbsenceGrace {
     /** The longest wait: a reboot, with an update of the system. */
-    static final long MAX_MILLIS = 5 * 60_000;
+    static final long MAX_MILLIS = Liveness.MAX_OUTAGE_MILLIS;
+
+    /** A pause whose end is announced is awaited for up to this long. */
+    static final long MAX_PAUSE_MILLIS = 60 * 60_000;
+
+    /** The time from the end of a pause to the worker's first report. */
+    private static final long RESUME_MILLIS = 60_000;
 
     /** A download that takes less than this starts at once. */
     private static final long MIN_MILLIS = 10_000;
 
-    private record Departure(PlanWorker worker, long atMillis) {}
+    /** Only the latest departures are remembered; a pool with more has spares. */
+    private static final int MAX_DEPARTURES = 16;
+
+    /**
+     * A worker that has gone.
+     *
+     * @param pauseMillis how long after {@code atMillis} it is due back; 0 if that is unknown or
+     *     too late
+     */
+    private record Departure(PlanWorker worker, long atMillis, long pauseMillis) {
+        /** Returns the size of its largest shard of a model; -1 if it has none. */
+        long bytesOf(PlanModel model) {
+            return Stream.concat(
+                            worker.onDisk().stream(),
+                            worker.serving().stream()
+                                    .map(shard -> new HeldShard(shard.modelId(), shard.span())))
+                    .filter(shard ->
+                            shard.modelId().equals(model.id()) && model.cuts().allow(shard.span()))
+                    .mapToLong(shard -> model.footprint().weightBytes(shard.span()))
+                    .max()
+                    .orElse(-1);
+        }
+    }
 
     private List<PlanWorker> seenWorkers = List.of();
     private List<PlanWorker> seenLeaving = List.of();
@@ -30,72 +58,59 @@ final class AbsenceGrace {
     /** By id, each present worker as it last reported. */
     private Map<String, PlanWorker> reported = Map.of();
 
-    private final Map<String, Departure> departures = new TreeMap<>();
+    private final SequencedMap<String, Departure> departures = new LinkedHashMap<>();
 
     /** By model id, the start of its present wait, which later departures do not extend. */
     private final Map<String, Long> waitingSince = new TreeMap<>();
 
-    /**
-     * Returns the input with each model's absence.
-     *
-     * @param registered the ids of the workers that may return
-     */
-    PlanInput apply(PlanInput input, Set<String> registered, long nowMillis) {
+    /** Returns the input with each model's absence. */
+    PlanInput apply(PlanInput input, PlacementSnapshot snapshot) {
+        long now = snapshot.nowMillis();
         if (!input.workers().equals(seenWorkers) || !input.leaving().equals(seenLeaving)) {
-            observe(input, nowMillis);
+            observe(input, snapshot);
         }
         departures
                 .values()
                 .removeIf(gone ->
-                        nowMillis - gone.atMillis() >= MAX_MILLIS
-                                || !registered.contains(gone.worker().id()));
+                        now - gone.atMillis() >= Math.max(MAX_MILLIS, gone.pauseMillis())
+                                || !snapshot.state().workers().containsKey(gone.worker().id()));
         if (departures.isEmpty()) {
             waitingSince.clear();
             return input;
         }
-        Map<String, List<Span>> absent = new TreeMap<>();
-        for (Departure gone : departures.values()) {
-            Stream.concat(
-                            gone.worker().onDisk().stream(),
-                            gone.worker().serving().stream()
-                                    .map(shard -> new HeldShard(shard.modelId(), shard.span())))
-                    .distinct()
-                    .forEach(shard ->
-                            absent.computeIfAbsent(shard.modelId(), _ -> new ArrayList<>())
-                                    .add(shard.span()));
-        }
-        waitingSince.keySet().retainAll(absent.keySet());
         return input.withModels(
                 input.models().stream()
-                        .map(model ->
-                                absent.containsKey(model.id())
-                                        ? model.withAbsence(
-                                                absence(
-                                                        model,
-                                                        absent.getOrDefault(model.id(), List.of()),
-                                                        nowMillis))
-                                        : model)
+                        .map(model -> model.withAbsence(absence(input, model, now)))
                         .toList());
     }
 
-    private PlanModel.Absence absence(PlanModel model, List<Span> spans, long nowMillis) {
-        long waitedMillis = nowMillis - waitingSince.computeIfAbsent(model.id(), _ -> nowMillis);
-        long bytes =
-                spans.stream()
-                        .filter(model.cuts()::allow)
-                        .mapToLong(model.footprint()::weightBytes)
-                        .max()
-                        .orElse(0);
-        double downloadMillis = 1e3 * bytes / SpanCosts.DOWNLINK_BYTES_PER_SECOND;
-        if (waitedMillis >= MAX_MILLIS) {
-            return PlanModel.Absence.NONE;
+    private Absence absence(PlanInput input, PlanModel model, long now) {
+        List<Departure> holders =
+                departures.values().stream().filter(gone -> gone.bytesOf(model) >= 0).toList();
+        if (holders.isEmpty()) {
+            waitingSince.remove(model.id());
+            return Absence.NONE;
         }
-        return downloadMillis >= MIN_MILLIS && waitedMillis < downloadMillis
-                ? PlanModel.Absence.BRIEF
-                : PlanModel.Absence.RECENT;
+        long waitedMillis = now - waitingSince.computeIfAbsent(model.id(), _ -> now);
+        Absence absence = Absence.NONE;
+        for (Departure gone : holders) {
+            double downloadMillis = 1e3 * gone.bytesOf(model) / SpanCosts.DOWNLINK_BYTES_PER_SECOND;
+            boolean paused = waitedMillis < gone.pauseMillis();
+            if (paused || waitedMillis < MAX_MILLIS) {
+                boolean returnsSooner =
+                        paused
+                                ? gone.pauseMillis() < 2 * downloadMillis || input.isServed(model)
+                                : waitedMillis < downloadMillis;
+                if (returnsSooner && downloadMillis >= MIN_MILLIS) {
+                    return Absence.BRIEF;
+                }
+                absence = Absence.RECENT;
+            }
+        }
+        return absence;
     }
 
-    private void observe(PlanInput input, long nowMillis) {
+    private void observe(PlanInput input, PlacementSnapshot snapshot) {
         seenWorkers = input.workers();
         seenLeaving = input.leaving();
         Map<String, PlanWorker> present = LinkedHashMap.newLinkedHashMap(seenWorkers.size());
@@ -108,7 +123,18 @@ final class AbsenceGrace {
                                         : reported.getOrDefault(worker.id(), worker)));
         reported.forEach((id, worker) -> {
             if (!present.containsKey(id)) {
-                departures.put(id, new Departure(worker, nowMillis));
+                long pauseMillis =
+                        snapshot.resumesAtMillis().applyAsLong(id) - snapshot.unixMillis();
+                boolean announced = pauseMillis > 0 && pauseMillis <= MAX_PAUSE_MILLIS;
+                departures.put(
+                        id,
+                        new Departure(
+                                worker,
+                                snapshot.nowMillis(),
+                                announced ? pauseMillis + RESUME_MILLIS : 0));
+                if (departures.size() > MAX_DEPARTURES) {
+                    departures.pollFirstEntry();
+                }
             }
         });
         departures.keySet().removeIf(present::containsKey);

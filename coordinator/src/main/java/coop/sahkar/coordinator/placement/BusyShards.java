@@ -72,6 +72,7 @@ final class BusyShards {
             delays.put(worker.id(), running ? new Delay(delay.sinceMillis(), now) : delay);
             boolean betweenTurns =
                     now - delay.busyAtMillis() < IDLE_MILLIS
+                            && !growsCache(current, next.getOrDefault(worker.id(), List.of()))
                             && unloaded.stream().anyMatch(BusyShards::holdsLongChat);
             if ((running || betweenTurns) && now - delay.sinceMillis() < MAX_DELAY_MILLIS) {
                 next.put(worker.id(), current);
@@ -85,16 +86,21 @@ final class BusyShards {
         delays = Map.of();
     }
 
-    /** A reload with a larger KV cache does not count: requests may be failing without it. */
+    /** A larger KV cache waits only for running responses: requests may be failing without it. */
+    private static boolean growsCache(List<AssignedShard> current, List<AssignedShard> planned) {
+        return current.stream()
+                .anyMatch(shard ->
+                        planned.stream()
+                                .anyMatch(next ->
+                                        next.modelId().equals(shard.modelId())
+                                                && next.span().equals(shard.span())
+                                                && next.kvCells() > shard.kvCells()));
+    }
+
     private static List<ShardStatus> unloaded(
             WorkerPresence worker, List<AssignedShard> current, List<AssignedShard> planned) {
         return current.stream()
-                .filter(shard ->
-                        planned.stream()
-                                .noneMatch(kept ->
-                                        kept.modelId().equals(shard.modelId())
-                                                && kept.span().equals(shard.span())
-                                                && kept.kvCells() >= shard.kvCells()))
+                .filter(shard -> !planned.contains(shard))
                 .flatMap(shard ->
                         worker.shards().stream()
                                 .filter(status ->

@@ -146,7 +146,7 @@ final class ChainPlanner {
                         : 0;
         Chain chain = null;
         for (int stages = minStages(model); chain == null && stages > 0; stages--) {
-            chain = search(model, stages, minCells, Purpose.SERVE);
+            chain = search(model, stages, minCells, _ -> Purpose.SERVE);
         }
         return chain;
     }
@@ -166,13 +166,19 @@ final class ChainPlanner {
         if (context == contextCells(model) && !tooFewStages && !forSpeed) {
             return null;
         }
-        Purpose purpose = served || tooFewStages ? Purpose.IMPROVE : Purpose.SERVE;
+        Purpose purpose = served ? Purpose.IMPROVE : Purpose.SERVE;
         Chain found =
                 search(
                         model,
                         minStages(model),
                         forSpeed || tooFewStages ? context : context + 1,
-                        purpose);
+                        cells ->
+                                tooFewStages
+                                                || (served
+                                                        && Math.min(cells, contextCells(model))
+                                                                > context)
+                                        ? Purpose.GROW
+                                        : purpose);
         if (found == null
                 || tooFewStages
                 || Math.min(found.kvCells(), contextCells(model)) > context) {
@@ -186,7 +192,7 @@ final class ChainPlanner {
     }
 
     private @Nullable Chain search(
-            ModelAllocation model, int minStages, int minCells, Purpose purpose) {
+            ModelAllocation model, int minStages, int minCells, IntFunction<Purpose> purpose) {
         double reference = referenceNanos(model);
         List<Integer> sizes =
                 model.spec().cacheSizes(input.kvPositions(), input.minKvPositions()).stream()
@@ -203,7 +209,7 @@ final class ChainPlanner {
                                                 cells,
                                                 input.distances(),
                                                 reference,
-                                                purpose),
+                                                purpose.apply(cells)),
                                         new Span(0, model.blockCount()),
                                         capable(model),
                                         minStages)
@@ -336,7 +342,8 @@ final class ChainPlanner {
                                         shard -> -shard.model().replicaCount(shard.span())))
                         .toList();
         for (PlannedShard spare : spares) {
-            if (!model.canAssign(worker, stage.span(), kvCells)) {
+            if (model.costs().memoryBytes(stage.span(), kvCells, worker) > worker.freeBytes()
+                    || !worker.mayKeep(model, stage.span())) {
                 changes.evict(spare);
             }
         }

@@ -76,7 +76,8 @@ final class KvCacheSizer {
                 new Placement(current.generation(), current.parent(), assignments),
                 input.kvPositions(),
                 input.minKvPositions(),
-                input.distances());
+                input.distances(),
+                input.published());
     }
 
     private Plan sizeCaches() {

@@ -45,7 +45,7 @@ final class LoadOrderBuilder {
 
     static final long MIN_TURN_MILLIS = 20_000;
 
-    /** Half of the time that a request waits for its model. */
+    /** However slow a reload is, a waiting model gets its turn after this long. */
     static final long MAX_TURN_MILLIS = 15 * 60_000;
 
     private static final int LOADS_PER_TURN = 5;

@@ -6,11 +6,13 @@ import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 
 /** The mutable state of one model during planning: which workers are assigned which spans. */
 final class ModelAllocation {
@@ -34,6 +36,7 @@ final class ModelAllocation {
 
     private final List<PlannedShard> shards = new ArrayList<>();
     private List<PlannedShard> initialShards = List.of();
+    private Map<Integer, List<PlannedShard>> initialShardsByWorker = Map.of();
     private final List<PlannedShard> leavingShards = new ArrayList<>();
     private final SortedMap<Span, Integer> replicaCounts = new TreeMap<>();
 
@@ -162,6 +165,8 @@ final class ModelAllocation {
     /** Records the current shards as the baseline: the active placement on live workers. */
     void markInitial() {
         initialShards = List.copyOf(shards);
+        initialShardsByWorker =
+                shards.stream().collect(Collectors.groupingBy(shard -> shard.worker().index()));
     }
 
     /** Returns the shards that were assigned when planning began. */
@@ -192,11 +197,8 @@ final class ModelAllocation {
 
     /** True if the worker was assigned exactly this shard when planning began. */
     boolean wasAssigned(WorkerAllocation worker, Span span, int kvCells) {
-        return initialShards.stream()
-                .anyMatch(shard ->
-                        shard.worker() == worker
-                                && shard.span().equals(span)
-                                && shard.kvCells() == kvCells);
+        return initialShardsByWorker.getOrDefault(worker.index(), List.of()).stream()
+                .anyMatch(shard -> shard.span().equals(span) && shard.kvCells() == kvCells);
     }
 
     /** Records that a worker serves these layers, so that others can download them from it. */
@@ -252,12 +254,19 @@ final class ModelAllocation {
         return Coverage.missing(blockCount(), available);
     }
 
-    /** True if the span can be assigned to a worker as its only shard of this model. */
+    /**
+     * True if the span can be assigned to a worker as a spare, and its only shard of this model.
+     */
     boolean canAssign(WorkerAllocation worker, Span span, int kvCells) {
-        return worker.shardOf(this) == null
-                && costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
-                && worker.accepts(this, span)
-                && isObtainable(span);
+        return worker.shardOf(this) == null && fitsAsSpare(worker, span, kvCells);
+    }
+
+    private boolean fitsAsSpare(WorkerAllocation worker, Span span, int kvCells) {
+        return costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
+                && isObtainable(span)
+                && (wasAssigned(worker, span, kvCells)
+                        ? worker.mayKeep(this, span)
+                        : worker.accepts(this, span) && worker.hasSpareDisk(this, span));
     }
 
     /**
@@ -274,9 +283,7 @@ final class ModelAllocation {
                 return false;
             }
         }
-        return costs.memoryBytes(span, kvCells, worker) <= worker.freeBytes()
-                && worker.accepts(this, span)
-                && isObtainable(span);
+        return fitsAsSpare(worker, span, kvCells);
     }
 
     PlannedShard assign(WorkerAllocation worker, Span span, int kvCells) {

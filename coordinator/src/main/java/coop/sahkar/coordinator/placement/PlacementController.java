@@ -81,8 +81,7 @@ public final class PlacementController {
         PlanInput view =
                 absences.apply(
                         speeds.apply(viewBuilder.build(snapshot, workers, history), snapshot),
-                        snapshot.state().workers().keySet(),
-                        snapshot.nowMillis());
+                        snapshot);
         lastInput = view.withDistances(snapshot.distances());
         List<Command> proposals = new ArrayList<>();
         LoadOrder order = orderBuilder.build(snapshot, workers, draining, reasons().keySet());

@@ -134,7 +134,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             liveness.clockMillis(),
                             distances,
                             time.unixMillis(),
-                            liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS));
+                            liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS),
+                            liveness::resumesAtMillis);
             var proposals = controller.decide(snapshot);
             lastInput = controller.lastInput();
             shortContexts = controller.shortContexts();

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.PoolState;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.function.ToLongFunction;
 
 /**
  * Everything that placement depends on, as a coordinator sees it at one instant.
@@ -17,6 +18,7 @@ import java.util.SortedSet;
  * @param distances the latencies between workers; their changes cause no new plan
  * @param unixMillis the time on the clock of the replicated state
  * @param modelsInOutage the ids of models that have lost a worker to what may be a short outage
+ * @param resumesAtMillis by worker id, the announced Unix time at which its pause ends; 0 for none
  */
 public record PlacementSnapshot(
         PoolState state,
@@ -26,4 +28,5 @@ public record PlacementSnapshot(
         long nowMillis,
         Distances distances,
         long unixMillis,
-        SortedSet<String> modelsInOutage) {}
+        SortedSet<String> modelsInOutage,
+        ToLongFunction<String> resumesAtMillis) {}

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Capability;
@@ -19,6 +20,7 @@ import java.util.stream.Stream;
  * @param kvPositions the target KV cache size of every shard
  * @param minKvPositions the smallest KV cache with which a model is still placed
  * @param distances the latencies between the workers
+ * @param published all models, also those that get no memory now but are on the workers' disks
  */
 public record PlanInput(
         List<PlanWorker> workers,
@@ -27,11 +29,13 @@ public record PlanInput(
         Placement current,
         int kvPositions,
         int minKvPositions,
-        Distances distances) {
+        Distances distances,
+        List<PlanModel> published) {
     public PlanInput {
         workers = List.copyOf(workers);
         leaving = List.copyOf(leaving);
         models = List.copyOf(models);
+        published = List.copyOf(published);
     }
 
     /** Creates an input without latencies. */
@@ -42,12 +46,21 @@ public record PlanInput(
             Placement current,
             int kvPositions,
             int minKvPositions) {
-        this(workers, leaving, models, current, kvPositions, minKvPositions, Distances.NONE);
+        this(
+                workers,
+                leaving,
+                models,
+                current,
+                kvPositions,
+                minKvPositions,
+                Distances.NONE,
+                models);
     }
 
     /** Returns a copy with these latencies. */
     public PlanInput withDistances(Distances known) {
-        return new PlanInput(workers, leaving, models, current, kvPositions, minKvPositions, known);
+        return new PlanInput(
+                workers, leaving, models, current, kvPositions, minKvPositions, known, published);
     }
 
     /** Creates an input with no leaving workers. */
@@ -81,7 +94,14 @@ public record PlanInput(
                         .toList();
         Placement placement = new Placement(current.generation() + 1, 0, planned);
         return new PlanInput(
-                serving, leaving, models, placement, kvPositions, minKvPositions, distances);
+                serving,
+                leaving,
+                models,
+                placement,
+                kvPositions,
+                minKvPositions,
+                distances,
+                published);
     }
 
     /** True if any model reserves memory for a draft model. */
@@ -123,12 +143,20 @@ public record PlanInput(
                 current,
                 kvPositions,
                 minKvPositions,
-                distances);
+                distances,
+                published);
     }
 
     PlanInput withModels(List<PlanModel> newModels) {
         return new PlanInput(
-                workers, leaving, newModels, current, kvPositions, minKvPositions, distances);
+                workers,
+                leaving,
+                newModels,
+                current,
+                kvPositions,
+                minKvPositions,
+                distances,
+                published);
     }
 
     /** True if the workers serve a complete chain of the model now. */
@@ -143,8 +171,37 @@ public record PlanInput(
                 > 0;
     }
 
+    /**
+     * Returns the bytes that a worker can download without evicting a model that is not loaded,
+     * which only its disk keeps ready.
+     */
+    long spareDiskBytes(PlanWorker worker) {
+        long stored = 0;
+        boolean holdsUnloaded = false;
+        for (HeldShard shard :
+                published.size() == models.size() ? List.<HeldShard>of() : worker.onDisk()) {
+            for (PlanModel model : published) {
+                if (model.id().equals(shard.modelId()) && model.cuts().allow(shard.span())) {
+                    stored += model.footprint().weightBytes(shard.span());
+                    holdsUnloaded |=
+                            models.stream().noneMatch(loaded -> loaded.id().equals(model.id()));
+                }
+            }
+        }
+        return holdsUnloaded && worker.diskBytes() > 0
+                ? worker.diskBytes() - stored
+                : Long.MAX_VALUE;
+    }
+
     PlanInput withWorkers(List<PlanWorker> newWorkers) {
         return new PlanInput(
-                newWorkers, leaving, models, current, kvPositions, minKvPositions, distances);
+                newWorkers,
+                leaving,
+                models,
+                current,
+                kvPositions,
+                minKvPositions,
+                distances,
+                published);
     }
 }

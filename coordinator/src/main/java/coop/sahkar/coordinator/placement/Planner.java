@@ -76,7 +76,7 @@ public final class Planner {
     private Planner(PlanInput input) {
         this.input = input;
         this.prefetches = new Prefetches(input);
-        this.roster = new WorkerRoster(input.workers(), input.leaving());
+        this.roster = new WorkerRoster(input);
         this.chains = new ChainPlanner(input, roster.all(), prefetches);
         List<KvMode> modes = input.kvModes();
         input.models().forEach(model -> models.add(new ModelAllocation(model, modes)));

@@ -141,7 +141,12 @@ final class Residency {
             if (!weightsFit(trial)) {
                 continue;
             }
-            if (keepsContext(trial, model) && harmsNone(resident, trial)) {
+            // A model keeps its other shards, and their caches, while a worker reboots.
+            boolean awaits =
+                    model.absence() != PlanModel.Absence.NONE
+                            && order.placed().contains(model.id())
+                            && context(alone(model)) == 0;
+            if ((awaits || keepsContext(trial, model)) && harmsNone(resident, trial)) {
                 resident = trial;
             } else if (resident.size() == pinned.size()
                     && context(alone(model)) == 0

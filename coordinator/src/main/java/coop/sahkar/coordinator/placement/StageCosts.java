@@ -43,7 +43,9 @@ final class StageCosts {
     enum Purpose {
         /** The model is not served, so the fewest bytes to download win. */
         SERVE,
-        /** The model is served meanwhile, so speed wins. */
+        /** A longer context or more stages. The model is served meanwhile, so speed wins. */
+        GROW,
+        /** The same for speed alone, which is not worth evicting a model from a disk. */
         IMPROVE,
         /** A spare on workers without a shard of the model; it displaces nothing. */
         SPARE
@@ -86,7 +88,9 @@ final class StageCosts {
                 model.spec().footprint().blockBytes().sum(new Span(0, model.blockCount()));
         this.nanosPerFetchedByte =
                 referenceNanos
-                        * (purpose == Purpose.IMPROVE ? FETCH_PENALTY : URGENT_FETCH_PENALTY)
+                        * ((purpose == Purpose.GROW || purpose == Purpose.IMPROVE)
+                                ? FETCH_PENALTY
+                                : URGENT_FETCH_PENALTY)
                         / Math.max(1, layerBytes);
     }
 
@@ -179,6 +183,9 @@ final class StageCosts {
                     || (model.costs().memoryBytes(span, kvCells, worker) <= roomBytes()
                             && worker.accepts(model, span, fixed)
                             && worker.mayDownload(model, span)
+                            && (purpose == Purpose.SERVE
+                                    || purpose == Purpose.GROW
+                                    || worker.hasSpareDisk(model, span))
                             && model.isObtainable(span));
         }
 

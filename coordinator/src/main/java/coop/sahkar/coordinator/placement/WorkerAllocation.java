@@ -32,6 +32,7 @@ final class WorkerAllocation {
 
     private final PlanWorker worker;
     private final int index;
+    private final long spareDiskBytes;
     private final long bytesPerSecond;
 
     private final long gpuBytesPerSecond;
@@ -45,6 +46,14 @@ final class WorkerAllocation {
      * @param index the worker's position among all workers, sorted by id
      */
     WorkerAllocation(PlanWorker worker, int index) {
+        this(worker, index, Long.MAX_VALUE);
+    }
+
+    /**
+     * Creates a worker with a limit on optional downloads; see {@link PlanInput#spareDiskBytes}.
+     */
+    WorkerAllocation(PlanWorker worker, int index, long spareDiskBytes) {
+        this.spareDiskBytes = spareDiskBytes;
         this.worker = worker;
         this.index = index;
         this.freeBytes = memoryBytes();
@@ -232,6 +241,14 @@ final class WorkerAllocation {
     private boolean fitsBesideStored(ModelAllocation model, Span span) {
         long stored = storedSpans(model.id()).stream().mapToLong(model.costs()::weightBytes).sum();
         return stored == 0 || diskHolds(stored + model.costs().weightBytes(span));
+    }
+
+    /**
+     * True if a shard that only adds speed or redundancy evicts no unloaded model from its disk.
+     */
+    boolean hasSpareDisk(ModelAllocation model, Span span) {
+        return model.costs().weightBytes(span) <= spareDiskBytes
+                || storedSpans(model.id()).contains(span);
     }
 
     boolean supportsPrefetch() {

@@ -18,21 +18,16 @@ final class WorkerRoster {
     private final Set<String> ids = new LinkedHashSet<>();
     private final Set<String> leavingIds = new LinkedHashSet<>();
 
-    /**
-     * Creates a roster with no shards assigned.
-     *
-     * @param leaving workers that are shutting down and get no new shards
-     */
-    WorkerRoster(List<PlanWorker> workers, List<PlanWorker> leaving) {
-        List<PlanWorker> sorted = new ArrayList<>(workers);
+    /** Creates a roster with no shards assigned. */
+    WorkerRoster(PlanInput input) {
+        List<PlanWorker> sorted = new ArrayList<>(input.workers());
         sorted.sort(Comparator.comparing(PlanWorker::id));
         for (PlanWorker worker : sorted) {
-            WorkerAllocation allocation = new WorkerAllocation(worker, active.size());
-            active.add(allocation);
+            active.add(new WorkerAllocation(worker, active.size(), input.spareDiskBytes(worker)));
             ids.add(worker.id());
         }
-        for (PlanWorker worker : leaving) {
-            this.leaving.add(new WorkerAllocation(worker, active.size() + this.leaving.size()));
+        for (PlanWorker worker : input.leaving()) {
+            leaving.add(new WorkerAllocation(worker, active.size() + leaving.size()));
             leavingIds.add(worker.id());
         }
     }
@@ -54,10 +49,5 @@ final class WorkerRoster {
 
     boolean isLeaving(String id) {
         return leavingIds.contains(id);
-    }
-
-    /** Returns the active workers without shards, sorted by id. */
-    List<WorkerAllocation> idle() {
-        return active.stream().filter(WorkerAllocation::isIdle).toList();
     }
 }

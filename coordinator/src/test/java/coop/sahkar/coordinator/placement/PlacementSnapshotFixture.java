@@ -24,6 +24,7 @@ public final class PlacementSnapshotFixture {
                 nowMillis,
                 Distances.NONE,
                 nowMillis,
-                new TreeSet<>());
+                new TreeSet<>(),
+                _ -> 0);
     }
 }

@@ -263,7 +263,8 @@ class ShardsInUseTest {
                                     now,
                                     Distances.NONE,
                                     now,
-                                    new TreeSet<>(outage ? Set.of(AGENTS.id()) : Set.of())))) {
+                                    new TreeSet<>(outage ? Set.of(AGENTS.id()) : Set.of()),
+                                    _ -> 0))) {
                 placement = ((Command.AdoptPlacement) command).placement();
             }
             for (String id : List.of("a", "c")) {

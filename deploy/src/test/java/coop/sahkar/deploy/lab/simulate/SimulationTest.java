@@ -395,7 +395,8 @@ class SimulationTest {
                 snapshot.nowMillis(),
                 Distances.NONE,
                 snapshot.nowMillis(),
-                new TreeSet<>());
+                new TreeSet<>(),
+                snapshot.resumesAtMillis());
     }
 
     @Test

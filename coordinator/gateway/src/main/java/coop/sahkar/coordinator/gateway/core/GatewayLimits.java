@@ -223,6 +223,9 @@ public final class GatewayLimits {
 
     private GatewayLimits() {}
 
-    /** How long a request waits for its model to load, which may include a download. */
-    public static final long MAX_LOAD_WAIT_MILLIS = 30 * 60_000;
+    /**
+     * How long a request waits for its model to be loaded. With 400 GB on CPUs, a shard's download
+     * takes an hour, and the first turn of an agent whose model must give way takes over two.
+     */
+    public static final long MAX_LOAD_WAIT_MILLIS = 4 * 60 * 60_000;
 }

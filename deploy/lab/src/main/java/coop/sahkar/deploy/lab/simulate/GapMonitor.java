@@ -152,7 +152,8 @@ final class GapMonitor {
                                     millis,
                                     Distances.NONE,
                                     millis,
-                                    new TreeSet<>()));
+                                    new TreeSet<>(),
+                                    _ -> 0));
         }
         return decision.shortfalls();
     }

@@ -182,7 +182,8 @@ final class VirtualCoordinator {
                         world.nowMillis(),
                         Distances.NONE,
                         world.nowMillis(),
-                        new TreeSet<>());
+                        new TreeSet<>(),
+                        liveness::resumesAtMillis);
         long plans = placement.plansMade();
         PlanTime startTime = PlanTime.now();
         List<Command> proposals = placement.decide(snapshot);

@@ -152,12 +152,14 @@ public record WeekScenario(
     /**
      * Five homes with one agent on a large model, and short chats, of which some use the next
      * smaller model. Seeds 1 to 4 take the four models in ascending size; seeds 5 to 8 repeat them
-     * with a context of 131,072 tokens, and so on.
+     * with a context of 131,072 tokens. Seeds 9 to 16 repeat all that with absences of hours, and
+     * so on.
      */
     public static WeekScenario realSize(long seed) {
         List<Model> all = SimulatedModels.large();
         int number = Math.floorMod(seed - 1, all.size());
         boolean longContext = Math.floorMod(seed - 1, 2 * all.size()) >= all.size();
+        boolean longAbsences = Math.floorMod(seed - 1, 4 * all.size()) >= 2 * all.size();
         Model main = all.get(number);
         List<Model> models = number == 0 ? List.of(main) : List.of(main, all.get(number - 1));
         List<Model> byPopularity = new ArrayList<>(Collections.nCopies(9, main));
@@ -185,14 +187,15 @@ public record WeekScenario(
         int context = longContext ? LONG_CONTEXT_TOKENS : Policy.DEFAULT.maxSessionPositions();
         return new WeekScenario(
                 seed,
-                homes(main.manifest(), context, new SeededRandom(seed)),
+                homes(main.manifest(), context, absences(longAbsences), new SeededRandom(seed)),
                 models,
                 List.of(agent, chats),
                 longContext ? context : 0);
     }
 
     /** Returns machines that lend 1.2 to 2 times the model's weights, and can hold its context. */
-    private static List<Donor> homes(ModelManifest model, int contextTokens, SeededRandom random) {
+    private static List<Donor> homes(
+            ModelManifest model, int contextTokens, List<Absences> absences, SeededRandom random) {
         for (int sample = 0; sample < MAX_POOL_SAMPLES; sample++) {
             List<Donor> homes =
                     IntStream.range(0, HOMES)
@@ -200,6 +203,7 @@ public record WeekScenario(
                                     home(
                                             "home-" + (char) ('a' + i),
                                             model.fileBytes() / HOMES,
+                                            absences,
                                             random))
                             .toList();
             List<Long> lent = homes.stream().map(Donor::lentBytes).toList();
@@ -221,7 +225,8 @@ public record WeekScenario(
     }
 
     /** A machine with default limits: it lends 60 % of its RAM and 80 % of its GPU memory. */
-    private static Donor home(String id, long shardBytes, SeededRandom random) {
+    private static Donor home(
+            String id, long shardBytes, List<Absences> absences, SeededRandom random) {
         long ram =
                 random.pick(
                         Stream.of(16, 24, 32, 48, 64, 96, 128, 192, 256)
@@ -236,11 +241,17 @@ public record WeekScenario(
                 vram == 0 ? GpuMemory.NONE : new GpuMemory(vram * 8 / 10, 600 * GB),
                 200_000_000 / 8,
                 Schedule.parse("always"),
-                List.of(
+                absences);
+    }
+
+    private static List<Absences> absences(boolean withLongOnes) {
+        return Stream.of(
                         new Absences(Departure.SHUTDOWN, 2, new Range(1, 6)),
                         new Absences(Departure.POWER_LOSS, 2, new Range(1, 6)),
                         new Absences(Departure.PAUSE, 2, new Range(1, 20)),
                         new Absences(Departure.SHUTDOWN, 0.3, new Range(120, 480)),
-                        new Absences(Departure.POWER_LOSS, 0.3, new Range(120, 480))));
+                        new Absences(Departure.POWER_LOSS, 0.3, new Range(120, 480)))
+                .filter(kind -> withLongOnes || kind.minutes().min() < 60)
+                .toList();
     }
 }

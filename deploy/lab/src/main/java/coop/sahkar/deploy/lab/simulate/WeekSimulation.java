@@ -299,7 +299,8 @@ public final class WeekSimulation implements PlanOutcome {
                         now,
                         (_, _) -> RealSize.ONE_WAY_MILLIS * 1_000L,
                         now,
-                        liveness.modelsInOutage(Liveness.MAX_OUTAGE_MILLIS / 2));
+                        liveness.modelsInOutage(Liveness.MAX_OUTAGE_MILLIS / 2),
+                        liveness::resumesAtMillis);
         for (Command command : controller.decide(snapshot)) {
             if (command instanceof AdoptPlacement) {
                 apply(command);
