@@ -28,11 +28,14 @@ final class AbsenceGrace {
     /** A download that takes less than this starts at once. */
     private static final long MIN_MILLIS = 10_000;
 
+/** A worker that shuts down waits this long by default, so a shorter download replaces it in time. */
+private static final long DRAIN_MILLIS = 60_000;
+
     /** Only the latest departures are remembered; a pool with more has spares. */
     private static final int MAX_DEPARTURES = 16;
 
     /**
-     * A worker that has gone.
+     * A worker that is leaving or has gone.
      *
      * @param pauseMillis how long after {@code atMillis} it is due back; 0 if that is unknown or
      *     too late
@@ -101,7 +104,9 @@ final class AbsenceGrace {
                         paused
                                 ? gone.pauseMillis() < 2 * downloadMillis || input.isServed(model)
                                 : waitedMillis < downloadMillis;
-                if (returnsSooner && downloadMillis >= MIN_MILLIS) {
+                boolean draining = input.leaving().stream().anyMatch(worker -> worker.id().equals(gone.worker().id()));
+        if (draining && downloadMillis < DRAIN_MILLIS) { continue; }
+        if (returnsSooner && downloadMillis >= MIN_MILLIS) {
                     return Absence.BRIEF;
                 }
                 absence = Absence.RECENT;
@@ -110,34 +115,22 @@ final class AbsenceGrace {
         return absence;
     }
 
-    private void observe(PlanInput input, PlacementSnapshot snapshot) {
+private void observe(PlanInput input, PlacementSnapshot snapshot) {
         seenWorkers = input.workers();
         seenLeaving = input.leaving();
         Map<String, PlanWorker> present = LinkedHashMap.newLinkedHashMap(seenWorkers.size());
-        Stream.concat(seenWorkers.stream(), seenLeaving.stream())
-                .forEach(worker ->
-                        present.put(
-                                worker.id(),
-                                worker.reporting()
-                                        ? worker
-                                        : reported.getOrDefault(worker.id(), worker)));
+        seenWorkers.forEach(worker -> present.put(worker.id(), worker.reporting() ? worker : reported.getOrDefault(worker.id(), worker)));
         reported.forEach((id, worker) -> {
-            if (!present.containsKey(id)) {
-                long pauseMillis =
-                        snapshot.resumesAtMillis().applyAsLong(id) - snapshot.unixMillis();
+            if (!present.containsKey(id) && !worker.traits().stopsSoon()) {
+                long pauseMillis = snapshot.resumesAtMillis().applyAsLong(id) - snapshot.unixMillis();
                 boolean announced = pauseMillis > 0 && pauseMillis <= MAX_PAUSE_MILLIS;
-                departures.put(
-                        id,
-                        new Departure(
-                                worker,
-                                snapshot.nowMillis(),
-                                announced ? pauseMillis + RESUME_MILLIS : 0));
-                if (departures.size() > MAX_DEPARTURES) {
-                    departures.pollFirstEntry();
-                }
+                departures.put(id, new Departure(worker, snapshot.nowMillis(), announced ? pauseMillis + RESUME_MILLIS : 0));
             }
         });
         departures.keySet().removeIf(present::containsKey);
+        while (departures.size() > MAX_DEPARTURES) {
+            departures.pollFirstEntry();
+        }
         reported = present;
     }
 }

@@ -117,7 +117,9 @@ final class ReplicaPlanner {
             return true;
         }
         changes.undo();
-        return false;
+        return critical.stream()
+                .sorted(Comparator.comparingInt(Span::length))
+                .anyMatch(span -> assignSpare(model, span, changes));
     }
 
     private boolean assignSpare(ModelAllocation model, Span range, UndoLog changes) {

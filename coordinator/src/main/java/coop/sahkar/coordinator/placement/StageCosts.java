@@ -21,7 +21,7 @@ final class StageCosts {
     /** The same where the fewest bytes must win. */
     private static final double URGENT_FETCH_PENALTY = 100;
 
-    /** Loading a layer from disk costs this share of its download. */
+    /** Loading a layer from disk, or copying it there, costs this share of its download. */
     private static final double LOAD_SHARE = 0.05;
 
     /** The share of an assigned shard's download that is assumed to remain. */
@@ -208,12 +208,15 @@ final class StageCosts {
 
         private double penalty(Span span) {
             PlannedShard kept = kept(span);
-            double bytes = worker.missingBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
+            long layerBytes = model.spec().footprint().blockBytes().sum(span); double bytes = worker.missingBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
             if (kept == null || !kept.isServing()) {
-                bytes += LOAD_SHARE * model.spec().footprint().blockBytes().sum(span);
+                bytes += LOAD_SHARE * layerBytes;
             }
-            boolean displaces =
-                    kept == null
+            if (kept == null && !worker.storedSpans(model.id()).contains(span)) {
+      // It needs a new file, even for layers that it has, and that may evict another model's.
+      bytes += worker.hasSpareDisk(model, span) ? LOAD_SHARE * layerBytes : layerBytes;
+    }
+    boolean displaces = kept == null
                             && worker.shards().size() > own.size() + fixed.size()
                             && model.costs().memoryBytes(span, kvCells, worker) > unusedBytes;
             boolean shares = worker.shards().size() > own.size();
