@@ -122,7 +122,7 @@ public final class ModelFits implements AutoCloseable {
     }
 
     private static Candidate candidate(ModelManifest manifest, String reference) {
-        Experts experts = Experts.of(manifest);
+        Experts experts = manifest.experts();
         return new Candidate(
                 manifest.name(),
                 reference,

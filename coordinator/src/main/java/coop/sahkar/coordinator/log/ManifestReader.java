@@ -2,13 +2,17 @@ package coop.sahkar.coordinator.log;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.model.gguf.SlidingWindows;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
 import java.util.ArrayList;
@@ -78,6 +82,7 @@ public final class ManifestReader {
                 memoryProfile(m),
                 m.getKeyValues().getBytes(),
                 tensors,
+                experts(m),
                 new Encoded(encoded));
     }
 
@@ -87,6 +92,32 @@ public final class ManifestReader {
                 .map(profile ->
                         profile.withWindow(
                                 SlidingWindows.of(metadata, profile.kvBytesPerPosition())));
+    }
+
+    /** A model whose metadata does not count its experts is taken as dense. */
+    private static Experts experts(Manifest manifest) {
+        double layerBytes = 0;
+        double expertBytes = 0;
+        for (TensorEntryMessage tensor : manifest.getTensorsList()) {
+            if (ModelFootprint.blockIndex(tensor.getName()).isPresent()) {
+                layerBytes += tensor.getData().getBytes();
+                expertBytes += tensor.getName().contains("exps.") ? tensor.getData().getBytes() : 0;
+            }
+        }
+        if (expertBytes == 0) {
+            return Experts.NONE;
+        }
+        try {
+            Metadata metadata =
+                    Metadata.decode(manifest.getMetadata().toByteArray(), "the manifest");
+            String prefix = manifest.getArchitecture() + ".expert_";
+            return new Experts(
+                    expertBytes / layerBytes,
+                    (double) metadata.integer(prefix + "used_count").orElse(0)
+                            / metadata.integer(prefix + "count").orElse(0));
+        } catch (GgufException _) {
+            return Experts.NONE;
+        }
     }
 
     /** Returns the GGUF key-value pairs of a manifest that has been read. */

@@ -28,8 +28,11 @@ final class AbsenceGrace {
     /** A download that takes less than this starts at once. */
     private static final long MIN_MILLIS = 10_000;
 
-/** A worker that shuts down waits this long by default, so a shorter download replaces it in time. */
-private static final long DRAIN_MILLIS = 60_000;
+    /**
+     * A worker that shuts down waits this long by default, so a shorter download replaces it in
+     * time.
+     */
+    private static final long DRAIN_MILLIS = 60_000;
 
     /** Only the latest departures are remembered; a pool with more has spares. */
     private static final int MAX_DEPARTURES = 16;
@@ -104,9 +107,13 @@ private static final long DRAIN_MILLIS = 60_000;
                         paused
                                 ? gone.pauseMillis() < 2 * downloadMillis || input.isServed(model)
                                 : waitedMillis < downloadMillis;
-                boolean draining = input.leaving().stream().anyMatch(worker -> worker.id().equals(gone.worker().id()));
-        if (draining && downloadMillis < DRAIN_MILLIS) { continue; }
-        if (returnsSooner && downloadMillis >= MIN_MILLIS) {
+                boolean draining =
+                        input.leaving().stream()
+                                .anyMatch(worker -> worker.id().equals(gone.worker().id()));
+                if (draining && downloadMillis < DRAIN_MILLIS) {
+                    continue;
+                }
+                if (returnsSooner && downloadMillis >= MIN_MILLIS) {
                     return Absence.BRIEF;
                 }
                 absence = Absence.RECENT;
@@ -115,16 +122,25 @@ private static final long DRAIN_MILLIS = 60_000;
         return absence;
     }
 
-private void observe(PlanInput input, PlacementSnapshot snapshot) {
+    private void observe(PlanInput input, PlacementSnapshot snapshot) {
         seenWorkers = input.workers();
         seenLeaving = input.leaving();
         Map<String, PlanWorker> present = LinkedHashMap.newLinkedHashMap(seenWorkers.size());
-        seenWorkers.forEach(worker -> present.put(worker.id(), worker.reporting() ? worker : reported.getOrDefault(worker.id(), worker)));
+        seenWorkers.forEach(worker ->
+                present.put(
+                        worker.id(),
+                        worker.reporting() ? worker : reported.getOrDefault(worker.id(), worker)));
         reported.forEach((id, worker) -> {
             if (!present.containsKey(id) && !worker.traits().stopsSoon()) {
-                long pauseMillis = snapshot.resumesAtMillis().applyAsLong(id) - snapshot.unixMillis();
+                long pauseMillis =
+                        snapshot.resumesAtMillis().applyAsLong(id) - snapshot.unixMillis();
                 boolean announced = pauseMillis > 0 && pauseMillis <= MAX_PAUSE_MILLIS;
-                departures.put(id, new Departure(worker, snapshot.nowMillis(), announced ? pauseMillis + RESUME_MILLIS : 0));
+                departures.put(
+                        id,
+                        new Departure(
+                                worker,
+                                snapshot.nowMillis(),
+                                announced ? pauseMillis + RESUME_MILLIS : 0));
             }
         });
         departures.keySet().removeIf(present::containsKey);

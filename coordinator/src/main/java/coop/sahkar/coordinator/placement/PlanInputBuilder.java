@@ -180,7 +180,7 @@ final class PlanInputBuilder {
                                         KvMode.F16),
                 !model.pinned(),
                 model.manifest().architecture(),
-                model.experts(),
+                model.manifest().experts(),
                 PlanModel.Absence.NONE);
     }
 }

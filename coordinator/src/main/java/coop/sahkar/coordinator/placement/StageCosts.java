@@ -208,15 +208,18 @@ final class StageCosts {
 
         private double penalty(Span span) {
             PlannedShard kept = kept(span);
-            long layerBytes = model.spec().footprint().blockBytes().sum(span); double bytes = worker.missingBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
+            long layerBytes = model.spec().footprint().blockBytes().sum(span);
+            double bytes = worker.missingBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
             if (kept == null || !kept.isServing()) {
                 bytes += LOAD_SHARE * layerBytes;
             }
             if (kept == null && !worker.storedSpans(model.id()).contains(span)) {
-      // It needs a new file, even for layers that it has, and that may evict another model's.
-      bytes += worker.hasSpareDisk(model, span) ? LOAD_SHARE * layerBytes : layerBytes;
-    }
-    boolean displaces = kept == null
+                // It needs a new file, even for layers that it has, and that may evict another
+                // model's.
+                bytes += worker.hasSpareDisk(model, span) ? LOAD_SHARE * layerBytes : layerBytes;
+            }
+            boolean displaces =
+                    kept == null
                             && worker.shards().size() > own.size() + fixed.size()
                             && model.costs().memoryBytes(span, kvCells, worker) > unusedBytes;
             boolean shares = worker.shards().size() > own.size();

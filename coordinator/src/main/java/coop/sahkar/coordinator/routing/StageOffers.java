@@ -125,7 +125,7 @@ final class StageOffers {
         double onGpu = gpus.bytesPerSecond() > 0 ? Math.min(1, (double) gpus.bytes() / bytes) : 0;
         double secondsPerByte =
                 (1 - onGpu) / cpuSpeed(worker) + onGpu / Math.max(1, gpus.bytesPerSecond());
-        return (long) (1e6 * bytes * model.experts().activeShare() * secondsPerByte);
+        return (long) (1e6 * bytes * model.manifest().experts().activeShare() * secondsPerByte);
     }
 
     /**

@@ -27,6 +27,7 @@ import java.util.Optional;
  * @param memoryProfile more exact sizes; empty in manifests of older publishers
  * @param keyValueBytes the size of the GGUF metadata section
  * @param tensors every tensor, in file order
+ * @param experts its routed experts
  * @param encoded the manifest exactly as it was published
  */
 public record ModelManifest(
@@ -47,6 +48,7 @@ public record ModelManifest(
         Optional<MemoryProfile> memoryProfile,
         long keyValueBytes,
         List<Tensor> tensors,
+        Experts experts,
         Encoded encoded) {
 
     /**

@@ -18,7 +18,6 @@ import java.util.stream.Stream;
  * @param pinned whether it stays loaded when another model needs its memory
  * @param phase whether it has been served, and whether its name refers to it
  * @param usage its recent requests, which are not recorded while it is pinned
- * @param experts its routed experts, computed from the manifest
  */
 public record ModelRecord(
         ModelManifest manifest,
@@ -31,41 +30,12 @@ public record ModelRecord(
         int contextTokens,
         boolean pinned,
         PublicationPhase phase,
-        ModelUsage usage,
-        Experts experts) {
+        ModelUsage usage) {
     /** The maximum number of sources per model. */
     public static final int MAX_SOURCES = 64;
 
     public ModelRecord {
         sources = List.copyOf(sources);
-    }
-
-    /** Creates a record whose experts are read from the manifest. */
-    public ModelRecord(
-            ModelManifest manifest,
-            ModelFootprint footprint,
-            List<String> sources,
-            int minStages,
-            long publishedAtMillis,
-            long withdrawnAtMillis,
-            String draftModelId,
-            int contextTokens,
-            boolean pinned,
-            PublicationPhase phase,
-            ModelUsage usage) {
-        this(
-                manifest,
-                footprint,
-                sources,
-                minStages,
-                publishedAtMillis,
-                withdrawnAtMillis,
-                draftModelId,
-                contextTokens,
-                pinned,
-                phase,
-                usage,
-                Experts.of(manifest));
     }
 
     /** Creates a pinned model, as every publication before {@link FeatureLevel#ON_DEMAND} did. */
@@ -98,8 +68,7 @@ public record ModelRecord(
                 contextTokens,
                 pinned,
                 phase,
-                usage,
-                experts);
+                usage);
     }
 
     /** Returns a copy with another draft model; empty for none. */
@@ -115,8 +84,7 @@ public record ModelRecord(
                 contextTokens,
                 pinned,
                 phase,
-                usage,
-                experts);
+                usage);
     }
 
     /** Returns a copy with another context length; 0 for the policy's. */
@@ -132,8 +100,7 @@ public record ModelRecord(
                 tokens,
                 pinned,
                 phase,
-                usage,
-                experts);
+                usage);
     }
 
     /** True if the model is withdrawn. Generations in progress may still finish. */
@@ -177,8 +144,7 @@ public record ModelRecord(
                 contextTokens,
                 pinned,
                 phase,
-                usage,
-                experts);
+                usage);
     }
 
     /**
@@ -215,7 +181,6 @@ public record ModelRecord(
                 contextTokens,
                 newPinned,
                 newPhase,
-                newUsage,
-                experts);
+                newUsage);
     }
 }

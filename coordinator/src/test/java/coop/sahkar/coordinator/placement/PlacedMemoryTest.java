@@ -44,7 +44,7 @@ class PlacedMemoryTest {
                                 LlamaRelease.B4916,
                                 "",
                                 1,
-                                model.experts()),
+                                model.manifest().experts()),
                         List.of(KvMode.F16));
         assertThat(PlacedMemory.byModel(state))
                 .containsExactly(
