@@ -167,7 +167,18 @@ class OnDemandIT {
 
     @Test
     void anAliasUsesTheFirstModelThatCanServeTheRequest() throws Exception {
-        try (InProcessPool pool = pool("long", "short")) {
+        Path template =
+                Files.writeString(
+                        scratch.resolve("strict.jinja"),
+                        "{% for m in messages %}{% if m.content == 'Refuse' %}{{ raise_exception('no') }}{% endif %}{{ m.content }}{% endfor %}");
+        try (InProcessPool pool = pool("long")) {
+            pool.run(
+                    "publish",
+                    Distribution.bundledModel().toString(),
+                    "--name",
+                    "short",
+                    "--chat-template",
+                    template.toString());
             pool.run("models", "context", "short", "256");
             pool.run("policy", "set", "aliases.default=short,long");
             Http http = new Http(pool.address());
@@ -189,6 +200,11 @@ class OnDemandIT {
                                     .get("model")
                                     .asString())
                     .startsWith("short@");
+            assertThat(
+                            json(http.post("/v1/chat/completions", body.apply("Refuse")))
+                                    .get("model")
+                                    .asString())
+                    .startsWith("long@");
             assertThat(
                             pool.run(
                                     "complete",

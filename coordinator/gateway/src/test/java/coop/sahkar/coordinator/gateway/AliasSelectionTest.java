@@ -26,9 +26,10 @@ class AliasSelectionTest {
 
     private final GatewayFixture fixture = SERVER.get();
 
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.replying("A"));
+
     @BeforeEach
     void publish() {
-        fixture.head("a", ScriptedHead.replying("A"));
         fixture.pool.names = List.of("first", "second");
         fixture.pool.aliases = Map.of("default", fixture.pool.names);
     }
@@ -109,5 +110,16 @@ class AliasSelectionTest {
                 """;
         assertThat(selected("/v1/chat/completions", chat)).isEqualTo("second");
         assertThat(selected("/v1/chat/completions", HI)).isEqualTo("first");
+    }
+
+    @Test
+    void aSuffixSkipsAModelWithoutFillInTheMiddle() {
+        String fields = "\"prompt\":\"a\",\"suffix\":\"c\"";
+        // The gateway remembers this of the first model; the fake head has one vocabulary for both.
+        assertThat(post("/v1/completions", "first", fields).status()).isEqualTo(400);
+        head.controlTokens = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+
+        assertThat(selected("/v1/completions", fields)).isEqualTo("second");
+        assertThat(selected("/v1/completions", "\"prompt\":\"a\"")).isEqualTo("first");
     }
 }

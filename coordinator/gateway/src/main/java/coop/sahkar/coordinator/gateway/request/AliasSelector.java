@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -28,7 +29,8 @@ import org.jspecify.annotations.Nullable;
  * request, with those that can run now before the others. Thread-safe.
  *
  * <p>Only a head has the chat template and the tokenizer, so a loaded model's head is asked to
- * count the prompt. For any other model the length is estimated, because a load takes minutes.
+ * count the prompt. A load takes minutes, so for any other model the length is estimated: by a
+ * loaded model of the alias, or else from the bytes.
  */
 public final class AliasSelector {
     private final GenerationRunner runner;
@@ -90,12 +92,20 @@ public final class AliasSelector {
                         narrow(candidates, ModelResolver::canRun),
                         Comparator.comparingInt(
                                 model -> runner.contextLength(model.getModelId(), caller)));
+        Optional<ModelStatus> loaded =
+                candidates.stream().filter(ModelStatus::getReady).findFirst();
         CompletableFuture<ModelStatus> selected =
                 candidates.size() == 1
                         ? completedFuture(longest)
                         : first(
                                 candidates,
-                                model -> canServe(model, request, fillInMiddle, caller),
+                                model ->
+                                        canServe(
+                                                model,
+                                                model.getReady() ? model : loaded.orElse(model),
+                                                request,
+                                                fillInMiddle,
+                                                caller),
                                 longest);
         return selected.thenApply(models::shortId);
     }
@@ -120,20 +130,26 @@ public final class AliasSelector {
                                 : first(models.subList(1, models.size()), test, fallback));
     }
 
+    /** The head of {@code counter}, if that is loaded, counts the prompt. */
     private CompletableFuture<Boolean> canServe(
             ModelStatus model,
+            ModelStatus counter,
             GenerateRequest request,
             @Nullable FillInMiddle fillInMiddle,
             Caller caller) {
         if (fillInMiddle == null) {
-            return acceptsPrompt(model, request, caller);
+            return acceptsPrompt(model, counter, request, caller);
         }
         StringBuilder text =
                 new StringBuilder(request.getPrompt())
                         .append(fillInMiddle.suffix())
                         .append(fillInMiddle.completionPrefix());
         fillInMiddle.files().forEach(file -> text.append(file.text()));
-        return acceptsPrompt(model, request.toBuilder().setPrompt(text.toString()).build(), caller)
+        return acceptsPrompt(
+                        model,
+                        counter,
+                        request.toBuilder().setPrompt(text.toString()).build(),
+                        caller)
                 .thenCompose(accepts ->
                         accepts
                                 ? infill.isSupported(model.getModelId(), caller)
@@ -141,13 +157,13 @@ public final class AliasSelector {
     }
 
     private CompletableFuture<Boolean> acceptsPrompt(
-            ModelStatus model, GenerateRequest request, Caller caller) {
+            ModelStatus model, ModelStatus counter, GenerateRequest request, Caller caller) {
         int context = runner.contextLength(model.getModelId(), caller);
         if (request.hasTokens()) {
             return completedFuture(request.getTokens().getTokensCount() < context);
         }
         int estimate = RequestRules.estimatePromptTokens(request);
-        if (!model.getReady()) {
+        if (!counter.getReady()) {
             return completedFuture(estimate < context);
         }
         // Images are not decoded yet, so their tokens are estimated.
@@ -164,7 +180,7 @@ public final class AliasSelector {
         int imageTokens = estimate - RequestRules.estimatePromptTokens(text.build());
         RouteResult route =
                 tokenizer.selectRoute(
-                        model.getModelId(),
+                        counter.getModelId(),
                         caller.servedBy(),
                         RequestRules.hasImages(request.getChat()));
         return tokenizer
@@ -174,7 +190,8 @@ public final class AliasSelector {
                         return reply.getTokensCount() + imageTokens < context;
                     }
                     return switch (Wire.fromWire(reply.getProblem()).kind()) {
-                        case INVALID_REQUEST, CONTEXT_LENGTH_EXCEEDED, MODEL_INCOMPLETE -> false;
+                        case INVALID_REQUEST, CONTEXT_LENGTH_EXCEEDED, MODEL_INCOMPLETE ->
+                                !model.getReady() && estimate < context;
                         default -> estimate < context;
                     };
                 });
