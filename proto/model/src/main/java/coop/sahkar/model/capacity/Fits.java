@@ -42,7 +42,9 @@ public final class Fits {
         fields.put("shortfall", fit.getShortfall());
         fields.put("added_donors", fit.getAddedDonors());
         fields.put("has_spare", fit.getHasSpare());
-        fields.put("estimated_tokens_per_second", Math.round(fit.getTokensPerSecond() * 10) / 10.0);
+        fields.put(
+                "estimated_tokens_per_second",
+                Math.round(fit.getTokensPerSecond() * 1_000) / 1_000.0);
         fields.put("first_turn_tokens", fit.getFirstTurnTokens());
         fields.put("first_turn_seconds", (long) Math.ceil(fit.getFirstTurnSeconds()));
         fields.put("download_seconds", (long) Math.ceil(fit.getDownloadSeconds()));

@@ -89,6 +89,7 @@ function speed(fit) {
       speed: formatNumber(fit.estimated_tokens_per_second, { maximumSignificantDigits: 2 }),
     }),
     h("small", {}, t("firstTurn", firstTurn)),
+    h("small", {}, t("downloadTime", { time: formatEstimate(fit.download_seconds) })),
     fit.added_donors > 0 &&
       h("small", {}, t("withAddedMachines", { count: formatMachineCount(fit.added_donors) })),
   ];
@@ -110,11 +111,7 @@ function FitTable({ fits, onChoose }) {
     cells: [
       [h("bdi", {}, fit.name), h("small", {}, h("bdi", {}, fit.licence || t("noLicence")))],
       [verdict(fit), memory(fit)],
-      [
-        formatBytes(fit.file_bytes),
-        fit.download_seconds > 0 &&
-          h("small", {}, t("downloadTime", { time: formatEstimate(fit.download_seconds) })),
-      ],
+      formatBytes(fit.file_bytes),
       speed(fit),
       t("countOf", { count: fit.hours_per_week, total: 168 }),
       ...(onChoose

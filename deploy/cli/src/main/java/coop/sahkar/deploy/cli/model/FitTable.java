@@ -69,7 +69,7 @@ final class FitTable {
     static String speed(ModelFit fit) {
         return String.format(
                 Locale.ROOT,
-                fit.getTokensPerSecond() < 10 ? "%.1f" : "%.0f",
+                fit.getTokensPerSecond() < 10 ? "%.2g" : "%.0f",
                 fit.getTokensPerSecond());
     }
 
