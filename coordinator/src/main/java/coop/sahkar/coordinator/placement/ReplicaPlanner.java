@@ -9,6 +9,7 @@ import java.util.NavigableSet;
 import java.util.Optional;
 import java.util.TreeSet;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,49 +49,67 @@ final class ReplicaPlanner {
 
     void addReplicas() {
         for (int round = 0; round < MAX_ROUNDS; round++) {
-            assignIdleWorkers();
+            List<SpanCapacities.Entry> critical = criticalSpans();
+            assignIdleWorkers(worker -> take(critical, firstFitting(worker, critical, true)));
+            assignIdleWorkers(worker -> take(critical, firstFitting(worker, critical, false)));
             addSecondReplica();
             criticalSpans().forEach(this::addSecondReplica);
-            boolean added = false;
-            for (ModelAllocation model : models) {
-                added |= addSpareChain(model);
-            }
-            if (!added) {
+            if (!addChains(this::addSpareChain)) {
                 break;
             }
-            capacities = new SpanCapacities(models);
         }
+        int round = 0;
+        do {
+            assignIdleWorkers(worker ->
+                    worker.hasStoredShards()
+                            ? firstFitting(worker, capacities.lowestFirst(), true)
+                            : null);
+            assignIdleWorkers(worker -> bottleneckFor(worker, Double.MAX_VALUE));
+        } while (++round < MAX_ROUNDS && addChains(this::addChainForDemand));
         rebalance();
     }
 
-    private void assignIdleWorkers() {
+    private static SpanCapacities.@Nullable Entry take(
+            List<SpanCapacities.Entry> entries, SpanCapacities.@Nullable Entry entry) {
+        entries.remove(entry);
+        return entry;
+    }
+
+    /** Applies a step to every model, and returns true if it added shards to any. */
+    private boolean addChains(Predicate<ModelAllocation> step) {
+        boolean added = false;
+        for (ModelAllocation model : models) {
+            added |= step.test(model);
+        }
+        capacities = added ? new SpanCapacities(models) : capacities;
+        return added;
+    }
+
+    private boolean addChainForDemand(ModelAllocation model) {
+        return model.spec().demand() > 1
+                && capacities.lowestFirst().stream()
+                        .takeWhile(entry -> entry.capacity() < 1)
+                        .anyMatch(entry -> capacities.model(entry) == model)
+                && assignSpare(model, new Span(0, model.blockCount()), new UndoLog());
+    }
+
+    /** Gives each idle worker, fastest first, the span that is chosen for it. */
+    private void assignIdleWorkers(
+            Function<WorkerAllocation, SpanCapacities.@Nullable Entry> choice) {
         List<WorkerAllocation> idle =
-                new ArrayList<>(workers.stream().filter(WorkerAllocation::isIdle).toList());
-        idle.sort(
-                Comparator.comparingLong((WorkerAllocation l) -> -l.bytesPerSecond())
-                        .thenComparingInt(WorkerAllocation::index));
-        List<SpanCapacities.Entry> critical = criticalSpans();
-        List<Function<WorkerAllocation, SpanCapacities.@Nullable Entry>> choices =
-                List.of(
-                        worker -> firstFitting(worker, critical, true),
-                        worker -> firstFitting(worker, critical, false),
-                        worker ->
-                                worker.hasStoredShards()
-                                        ? firstFitting(worker, capacities.lowestFirst(), true)
-                                        : null,
-                        worker -> bottleneckFor(worker, Double.MAX_VALUE));
-        for (var choice : choices) {
-            for (WorkerAllocation worker : idle) {
-                SpanCapacities.Entry entry = worker.isIdle() ? choice.apply(worker) : null;
-                if (entry != null) {
-                    critical.remove(entry);
-                    assign(worker, entry);
-                }
+                workers.stream()
+                        .filter(WorkerAllocation::isIdle)
+                        .sorted(Comparator.comparingLong(worker -> -worker.bytesPerSecond()))
+                        .toList();
+        for (WorkerAllocation worker : idle) {
+            SpanCapacities.Entry entry = choice.apply(worker);
+            if (entry != null) {
+                assign(worker, entry);
             }
         }
     }
 
-    /** Adds spares with other split points, if the model needs them. Returns true if it did. */
+    /** Adds spares with other split points for single points of failure. Returns true if it did. */
     private boolean addSpareChain(ModelAllocation model) {
         Span whole = new Span(0, model.blockCount());
         List<Span> critical =
@@ -98,13 +117,7 @@ final class ReplicaPlanner {
                         .filter(span -> StandbyPlanner.isCritical(model, span))
                         .toList();
         if (critical.isEmpty()) {
-            boolean overloaded =
-                    capacities.lowestFirst().stream()
-                            .takeWhile(entry -> entry.capacity() < 1)
-                            .anyMatch(entry -> capacities.model(entry) == model);
-            return overloaded
-                    && model.spec().demand() > 1
-                    && assignSpare(model, whole, new UndoLog());
+            return false;
         }
         UndoLog changes = new UndoLog();
         if (critical.stream().allMatch(span -> assignSpare(model, span, changes))) {

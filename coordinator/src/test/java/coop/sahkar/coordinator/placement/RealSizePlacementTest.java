@@ -297,7 +297,8 @@ class RealSizePlacementTest {
                                     1000L * second));
         }
 
-        assertThat(Planner.foresee(corrected).get(DENSE_70B.id()).primary())
+        assertThat(Planner.foresee(corrected).values())
+                .flatMap(ModelAllocation::primary)
                 .extracting(shard -> shard.worker().id())
                 .containsExactly(believed ? "claims.0" : "honest.0");
     }
