@@ -35,7 +35,7 @@ final class ChainPlanner {
     private final Prefetches prefetches;
 
     /** The workers that can load a model, by what a model demands of them. */
-    private final Map<List<Object>, List<WorkerAllocation>> capable = new LinkedHashMap<>();
+    private final Map<List<Object>, Candidates> capable = new LinkedHashMap<>();
 
     /** What a search is for. */
     enum Mode {
@@ -115,14 +115,17 @@ final class ChainPlanner {
         boolean isShort = model.primary().isEmpty() || model.kvCells() < contextCells(model);
         if (isShort && model.transition() != Transition.POSTPONED) {
             model.setMissingBytes(
-                    ShortfallMessages.missingBytes(model, capable(model), contextCells(model)));
+                    ShortfallMessages.missingBytes(
+                            model, capable(model).all(), contextCells(model)));
         }
     }
 
     /** Finds spare shards for these layers, on workers that have no shard of the model. */
     Optional<Chain> findSpare(ModelAllocation model, Span range) {
         List<WorkerAllocation> others =
-                capable(model).stream().filter(worker -> worker.shardOf(model) == null).toList();
+                capable(model).all().stream()
+                        .filter(worker -> worker.shardOf(model) == null)
+                        .toList();
         StageCosts costs =
                 new StageCosts(
                         model,
@@ -144,9 +147,19 @@ final class ChainPlanner {
                 model.absence() == PlanModel.Absence.BRIEF
                         ? Math.min(model.kvCells(), contextCells(model))
                         : 0;
-        Chain chain = null;
+        List<WorkerAllocation> all = capable(model).all();
+        List<WorkerAllocation> shortlist = capable(model).shortlist(model);
+        Chain chain =
+                shortlist.size() == all.size()
+                        ? null
+                        : search(
+                                model,
+                                shortlist,
+                                minStages(model),
+                                Math.max(minCells, contextCells(model)),
+                                _ -> Purpose.SERVE);
         for (int stages = minStages(model); chain == null && stages > 0; stages--) {
-            chain = search(model, stages, minCells, _ -> Purpose.SERVE);
+            chain = search(model, all, stages, minCells, _ -> Purpose.SERVE);
         }
         return chain;
     }
@@ -170,6 +183,7 @@ final class ChainPlanner {
         Chain found =
                 search(
                         model,
+                        capable(model).shortlist(model),
                         minStages(model),
                         forSpeed || tooFewStages ? context : context + 1,
                         cells ->
@@ -192,7 +206,11 @@ final class ChainPlanner {
     }
 
     private @Nullable Chain search(
-            ModelAllocation model, int minStages, int minCells, IntFunction<Purpose> purpose) {
+            ModelAllocation model,
+            List<WorkerAllocation> candidates,
+            int minStages,
+            int minCells,
+            IntFunction<Purpose> purpose) {
         double reference = referenceNanos(model);
         List<Integer> sizes =
                 model.spec().cacheSizes(input.kvPositions(), input.minKvPositions()).stream()
@@ -211,7 +229,7 @@ final class ChainPlanner {
                                                 reference,
                                                 purpose.apply(cells)),
                                         new Span(0, model.blockCount()),
-                                        capable(model),
+                                        candidates,
                                         minStages)
                                 .find());
     }
@@ -390,8 +408,7 @@ final class ChainPlanner {
         if (!model.primary().isEmpty()) {
             return computeNanos(model);
         }
-        long speed =
-                capable(model).stream().mapToLong(WorkerAllocation::bytesPerSecond).max().orElse(1);
+        long speed = capable(model).maxBytesPerSecond();
         return 1e9
                 * model.spec().experts().activeShare()
                 * model.spec().footprint().decodeBytes(new Span(0, model.blockCount()))
@@ -401,10 +418,10 @@ final class ChainPlanner {
     private int minStages(ModelAllocation model) {
         return model.spec().minStages() <= 1
                 ? 1
-                : Math.clamp(capable(model).size(), 1, model.spec().minStages());
+                : Math.clamp(capable(model).all().size(), 1, model.spec().minStages());
     }
 
-    private List<WorkerAllocation> capable(ModelAllocation model) {
+    private Candidates capable(ModelAllocation model) {
         PlanModel spec = model.spec();
         boolean ownList =
                 spec.footprint().profile().encoder()
@@ -413,11 +430,12 @@ final class ChainPlanner {
         return capable.computeIfAbsent(
                 List.of(ownList ? spec.id() : "", spec.oldestRelease()),
                 _ ->
-                        workers.stream()
-                                .filter(worker ->
-                                        worker.canLoad(spec)
-                                                && (!model.requiresImageSupport()
-                                                        || worker.computesImageRows()))
-                                .toList());
+                        new Candidates(
+                                workers.stream()
+                                        .filter(worker ->
+                                                worker.canLoad(spec)
+                                                        && (!model.requiresImageSupport()
+                                                                || worker.computesImageRows()))
+                                        .toList()));
     }
 }

@@ -6,7 +6,9 @@ import static coop.sahkar.coordinator.placement.RealSizeModels.REGIONS;
 import static coop.sahkar.coordinator.placement.RealSizeModels.donor;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
+import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.DoubleSummaryStatistics;
 import java.util.List;
@@ -86,5 +88,27 @@ class MixedPoolsTest {
         ChatSpeeds gpusOnly = new ChatSpeeds(DENSE_70B, CONTEXT, donors.subList(1, 9));
 
         assertThat(gpusOnly.of(pool.placement)).isGreaterThan(0.95 * gpusOnly.optimum());
+    }
+
+    @ParameterizedTest
+    @CampaignOnly
+    @MethodSource("coop.sahkar.coordinator.placement.RealSizeModels#all")
+    void aPlanForAThousandDonorsTakesUnderASecond(PlanModel model) {
+        List<PlanWorker> donors = RealSizeModels.mixed(1, 1000);
+        PlannedPool pool = new PlannedPool(REGIONS, model);
+        double first = cpuSeconds(pool.input(donors));
+        pool.settle(donors);
+        double afterLoss = cpuSeconds(pool.input(donors.subList(3, donors.size())));
+
+        System.out.printf(
+                "%s on 1,000 donors: first plan %.2f s, after a loss %.2f s%n",
+                model.name(), first, afterLoss);
+        assertThat(Math.max(first, afterLoss)).isLessThan(1);
+    }
+
+    private static double cpuSeconds(PlanInput input) {
+        long start = ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime();
+        assertThat(KvCacheSizer.plan(input).shortfalls()).isEmpty();
+        return (ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime() - start) / 1e9;
     }
 }

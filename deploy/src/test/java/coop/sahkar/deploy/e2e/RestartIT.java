@@ -86,7 +86,12 @@ class RestartIT {
         pool().awaitServed();
 
         assertThat(complete()).isEqualTo(expected);
-        assertThat(shardFiles()).as("not fetched again").isEqualTo(files);
+        // The first worker to return may also have taken the whole model meanwhile.
+        assertThat(shardFiles())
+                .as("not fetched again")
+                .containsAllEntriesOf(files)
+                .allSatisfy((file, _) ->
+                        assertThat(file.toString()).matches(".*blocks-[0-9]-[0-9].gguf"));
         assertThat(pool().status().getGeneration()).isGreaterThanOrEqualTo(generation);
     }
 
