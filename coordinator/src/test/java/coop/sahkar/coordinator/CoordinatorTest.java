@@ -191,12 +191,16 @@ class CoordinatorTest {
         await().until(() -> !coordinator.models().getFirst().getReady());
         time.resume();
         awaitReady();
-        assertThat(selectTicket("tiny", 10, Set.of()).ticket().stages())
-                .extracting(RouteStage::workerId)
-                .containsExactly("a", "c");
+        assertThat(finishedRoute()).extracting(RouteStage::workerId).containsExactly("a", "c");
         workers("b");
-        await().untilAsserted(() ->
-                assertThat(selectTicket("tiny", 10, Set.of()).ticket().stages()).hasSize(3));
+        await().untilAsserted(() -> assertThat(finishedRoute()).hasSize(3));
+    }
+
+    /** Ends its session at once, since a shard with sessions is not unloaded. */
+    private List<RouteStage> finishedRoute() {
+        Ticket ticket = selectTicket("tiny", 10, Set.of()).ticket();
+        coordinator.routes().release(ticket);
+        return ticket.stages();
     }
 
     @Test
