@@ -280,7 +280,14 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     private ModelsService createModelsService(LongSupplier unixMillis) {
         ModelFits fits = new ModelFits(log, placement::lastInput, statusView::status, time);
-        return new ModelsService(log, statusView, fits, adoptedModels::proposalFor, unixMillis);
+        return new ModelsService(
+                log,
+                statusView,
+                fits,
+                liveness,
+                this::coordinators,
+                adoptedModels::proposalFor,
+                unixMillis);
     }
 
     /** Skips the first gateway, which is this coordinator's own; only the others are queried. */

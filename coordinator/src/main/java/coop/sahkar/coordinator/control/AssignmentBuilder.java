@@ -109,7 +109,25 @@ final class AssignmentBuilder {
                 shards.add(shard(workerId, shard, model).toBuilder().clearDraft().build());
             }
         }
-        return shards;
+        // A worker downloads one shard at a time, and published models come first.
+        return shards.isEmpty() ? provisionalShards(workerId) : shards;
+    }
+
+    private List<coop.sahkar.proto.v1.AssignedShard> provisionalShards(String workerId) {
+        return prefetches.provisional().stream()
+                .flatMap(entry ->
+                        entry.spans().getOrDefault(workerId, List.of()).stream()
+                                .map(span ->
+                                        shard(
+                                                        workerId,
+                                                        new AssignedShard(
+                                                                entry.model().id(), span, 0),
+                                                        entry.model())
+                                                .toBuilder()
+                                                .clearDraft()
+                                                .build()))
+                .limit(Limits.MAX_ASSIGNED_SHARDS)
+                .toList();
     }
 
     /** Returns the assigned shards and the prefetches. */

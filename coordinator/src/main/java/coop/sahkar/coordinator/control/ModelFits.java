@@ -1,10 +1,12 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.placement.Forecast;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
+import coop.sahkar.coordinator.placement.PlanWorker;
 import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Footprints;
@@ -20,12 +22,16 @@ import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.model.gguf.ModelSizes;
+import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
+import java.util.List;
 import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
@@ -145,6 +151,36 @@ public final class ModelFits implements AutoCloseable {
     public CompletableFuture<ModelFit> fit(Candidate model, int contextTokens) {
         return submit(
                 () -> plan(model, contextTokens, input.get(), new PoolCapacity(status.get())));
+    }
+
+    /**
+     * Chooses the shards that workers download while a model is read; fails like {@link #fit}. An
+     * earlier choice stands while the workers are the same, so that changing latencies waste no
+     * download.
+     *
+     * @param state the state as it would be with the model
+     */
+    CompletableFuture<ProvisionalModels.Entry> planDownloads(
+            ModelRecord model, PoolState state, Optional<ProvisionalModels.Entry> earlier) {
+        return submit(() -> {
+            Optional<PlanInput> current = input.get();
+            List<String> workers =
+                    current.stream()
+                            .flatMap(planned -> planned.workers().stream())
+                            .map(PlanWorker::id)
+                            .toList();
+            SortedMap<String, List<Span>> spans =
+                    earlier.filter(entry ->
+                                    !entry.spans().isEmpty()
+                                            && entry.plannedWorkers().equals(workers)
+                                            && entry.model().minStages() == model.minStages())
+                            .map(ProvisionalModels.Entry::spans)
+                            .or(() ->
+                                    current.map(
+                                            planned -> Forecast.prefetches(planned, model, state)))
+                            .orElseGet(TreeMap::new);
+            return new ProvisionalModels.Entry(model, spans, workers);
+        });
     }
 
     /** Plans the well-known and the unavailable models; fails like {@link #fit}. */

@@ -1,7 +1,11 @@
 package coop.sahkar.coordinator.control;
 
+import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
+import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -14,12 +18,16 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.Inheritance;
 import coop.sahkar.coordinator.state.rules.ManifestRules;
+import coop.sahkar.coordinator.state.rules.Outcome;
+import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.PeerGate;
+import coop.sahkar.proto.v1.AnnounceReply;
 import coop.sahkar.proto.v1.FitRequest;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ListFitsReply;
@@ -34,6 +42,8 @@ import coop.sahkar.proto.v1.PublishRequest;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
+import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -43,6 +53,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -53,9 +64,14 @@ import org.slf4j.LoggerFactory;
 public final class ModelsService extends ModelsGrpc.ModelsImplBase implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ModelsService.class);
 
+    private static final ByteString UNKNOWN_SHA256 = ByteString.copyFrom(new byte[32]);
+    private static final CommandId DRY_RUN = new CommandId(0, 0);
+
     private final ReplicatedLog log;
     private final PoolStatusView statusView;
     private final ModelFits fits;
+    private final Liveness liveness;
+    private final Supplier<List<String>> coordinators;
     private final Function<String, Optional<String>> adoptedBy;
     private final LongSupplier unixMillis;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
@@ -63,6 +79,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     /**
      * Creates the service.
      *
+     * @param coordinators supplies the addresses of the coordinators
      * @param adoptedBy returns the proposal that adopted a model id by its hub name or path
      * @param unixMillis the clock for publication timestamps
      */
@@ -70,12 +87,16 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             ReplicatedLog log,
             PoolStatusView statusView,
             ModelFits fits,
+            Liveness liveness,
+            Supplier<List<String>> coordinators,
             Function<String, Optional<String>> adoptedBy,
             LongSupplier unixMillis) {
         this.adoptedBy = adoptedBy;
         this.log = log;
         this.statusView = statusView;
         this.fits = fits;
+        this.liveness = liveness;
+        this.coordinators = coordinators;
         this.unixMillis = unixMillis;
     }
 
@@ -86,6 +107,62 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     }
 
     private PublishReply publish(PublishRequest request, Optional<NodeName> publisher) {
+        ModelManifest manifest = validManifest(request);
+        boolean alreadyPublished = log.state().models().containsKey(manifest.id());
+        propose(command(request, manifest, publisher));
+        return PublishReply.newBuilder()
+                .setModelId(manifest.id())
+                .setAlreadyPublished(alreadyPublished)
+                .build();
+    }
+
+    @Override
+    public void announce(PublishRequest request, StreamObserver<AnnounceReply> out) {
+        Optional<NodeName> publisher = PeerGate.caller();
+        respond(out, () -> announce(request, publisher));
+    }
+
+    /** Applies the publication to a copy of the state, so that the same rules refuse both. */
+    private AnnounceReply announce(PublishRequest request, Optional<NodeName> publisher) {
+        ModelManifest manifest = validManifest(request);
+        boolean hasChecksums =
+                request.getManifest().getTensorsList().stream()
+                        .anyMatch(tensor -> !tensor.getData().getSha256().equals(UNKNOWN_SHA256));
+        if (hasChecksums || !request.getSourcesList().stream().allMatch(ModelRecord::isWebSource)) {
+            throw failure(
+                    Status.INVALID_ARGUMENT,
+                    "an announcement has only web sources and no checksums; publish the model instead");
+        }
+        PoolState state = log.state();
+        Outcome outcome =
+                Transition.apply(
+                        state,
+                        new LoggedCommand(
+                                DRY_RUN,
+                                command(request, manifest, publisher),
+                                0,
+                                unixMillis.getAsLong()));
+        throwIfRefused(outcome.refusal());
+        ModelRecord model = Objects.requireNonNull(outcome.state().models().get(manifest.id()));
+        AnnounceReply.Builder reply = AnnounceReply.newBuilder();
+        if (ProvisionalModels.isPublished(model, state)) {
+            return reply.build();
+        }
+        ProvisionalModels announced = liveness.prefetches().provisional();
+        ProvisionalModels.Entry entry =
+                await(fits.planDownloads(model, outcome.state(), announced.find(model.id())));
+        if (!announced.put(entry, liveness.clockMillis())) {
+            throw failure(
+                    Status.RESOURCE_EXHAUSTED,
+                    "%d models are being read already; workers download this one once it is published"
+                            .formatted(ProvisionalModels.MAX_MODELS));
+        }
+        return reply.setWorkers(log.isLeader() ? entry.spans().size() : 0)
+                .addAllCoordinators(coordinators.get())
+                .build();
+    }
+
+    private ModelManifest validManifest(PublishRequest request) {
         ModelManifest manifest;
         try {
             manifest = ManifestReader.read(request.getManifest().toByteArray());
@@ -98,6 +175,11 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         if (problem.isPresent()) {
             throw failure(Status.INVALID_ARGUMENT, problem.get());
         }
+        return manifest;
+    }
+
+    private Command command(
+            PublishRequest request, ModelManifest manifest, Optional<NodeName> publisher) {
         ModelRecord existing = log.state().models().get(manifest.id());
         Naming naming = naming(request, manifest.id());
         Optional<ModelRecord> replaced =
@@ -116,24 +198,17 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
                                         && existing.phase() == PublicationPhase.REPLACED)
                         ? replaced.map(ModelRecord::minStages).orElse(0)
                         : existing.minStages();
-        propose(
-                actor(publisher, manifest.id())
-                        .attribute(
-                                new PublishModel(
-                                        manifest,
-                                        existing == null
-                                                ? request.getSourcesList()
-                                                : existing.mergeSources(request.getSourcesList()),
-                                        request.hasMinStages()
-                                                ? request.getMinStages()
-                                                : previousMinStages,
-                                        unixMillis.getAsLong(),
-                                        naming),
-                                log.state()));
-        return PublishReply.newBuilder()
-                .setModelId(manifest.id())
-                .setAlreadyPublished(existing != null)
-                .build();
+        return actor(publisher, manifest.id())
+                .attribute(
+                        new PublishModel(
+                                manifest,
+                                existing == null
+                                        ? request.getSourcesList()
+                                        : existing.mergeSources(request.getSourcesList()),
+                                request.hasMinStages() ? request.getMinStages() : previousMinStages,
+                                unixMillis.getAsLong(),
+                                naming),
+                        log.state());
     }
 
     /** A model that members have adopted replaces another exactly if their proposal says so. */
@@ -194,7 +269,14 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     }
 
     private Manifest manifest(String modelId) {
-        ModelRecord model = log.state().models().get(modelId);
+        ModelRecord model =
+                Optional.ofNullable(log.state().models().get(modelId))
+                        .or(() ->
+                                liveness.prefetches()
+                                        .provisional()
+                                        .find(modelId)
+                                        .map(ProvisionalModels.Entry::model))
+                        .orElse(null);
         if (model == null) {
             throw failure(
                     Status.NOT_FOUND, "no model %s is published".formatted(truncate(modelId)));
@@ -259,12 +341,14 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     }
 
     private void propose(Command command) {
-        Refusal refusal;
         try {
-            refusal = log.propose(command).orElse(null);
+            throwIfRefused(log.propose(command).orElse(null));
         } catch (LogUnavailableException e) {
             throw failure(Status.UNAVAILABLE, String.valueOf(e.getMessage()));
         }
+    }
+
+    private static void throwIfRefused(@Nullable Refusal refusal) {
         if (refusal != null) {
             Status status =
                     switch (refusal.reason()) {

@@ -13,17 +13,27 @@ public final class PlannedPrefetches {
      * One plan's prefetches.
      *
      * @param leading whether this coordinator is the leader, and so instructs the workers
+     * @param provisional the models that are not published yet
      */
-    public record Snapshot(SortedMap<String, List<HeldShard>> byWorker, boolean leading) {
-        public static final Snapshot NONE = new Snapshot(Collections.emptySortedMap(), false);
+    public record Snapshot(
+            SortedMap<String, List<HeldShard>> byWorker,
+            boolean leading,
+            List<ProvisionalModels.Entry> provisional) {
+        public static final Snapshot NONE =
+                new Snapshot(Collections.emptySortedMap(), false, List.of());
 
         public List<HeldShard> of(String workerId) {
             return byWorker.getOrDefault(workerId, List.of());
         }
     }
 
+    private final ProvisionalModels provisional = new ProvisionalModels();
     private volatile Snapshot current = Snapshot.NONE;
     private volatile Runnable listener = () -> {};
+
+    public ProvisionalModels provisional() {
+        return provisional;
+    }
 
     public Snapshot get() {
         return current;

@@ -1,11 +1,14 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.IntPredicate;
 import java.util.stream.Stream;
@@ -46,19 +49,7 @@ public record Forecast(
 
     /** Plans a model beside the pinned ones. A model of the same name counts as replaced. */
     public static Forecast of(PlanInput pool, PlanModel model) {
-        PlanInput input =
-                KvCacheSizer.cap(
-                        pool.withModels(
-                                Stream.concat(
-                                                pool.models().stream()
-                                                        .filter(other ->
-                                                                !other.onDemand()
-                                                                        && !other.name()
-                                                                                .equals(
-                                                                                        model
-                                                                                                .name())),
-                                                Stream.of(model))
-                                        .toList()));
+        PlanInput input = besidePinned(pool, model);
         ModelAllocation present = foresee(input, model);
         Plan plan = Planner.plan(input);
         boolean fits = !present.primary().isEmpty();
@@ -84,6 +75,44 @@ public record Forecast(
                                 .orElse(0)
                         / SpanCosts.DOWNLINK_BYTES_PER_SECOND,
                 fits && isRedundant(Planner.plan(input.afterApplying(plan)), model));
+    }
+
+    /**
+     * Returns, by worker id, the shards of the chain that a model would get, as far as their
+     * workers can prefetch them beside all that they store.
+     */
+    public static SortedMap<String, List<Span>> prefetches(
+            PlanInput pool, ModelRecord record, PoolState state) {
+        PlanModel model = PlanInputBuilder.toPlanModel(record, state, true, 1);
+        SortedMap<String, List<Span>> spans = new TreeMap<>();
+        Map<String, Long> diskBytes = new TreeMap<>();
+        for (PlannedShard shard : foresee(besidePinned(pool, model), model).primary()) {
+            WorkerAllocation worker = shard.worker();
+            long bytes =
+                    diskBytes.computeIfAbsent(worker.id(), _ -> storedBytes(pool, worker))
+                            + model.footprint().weightBytes(shard.span());
+            if (worker.supportsPrefetch() && worker.diskHolds(bytes)) {
+                diskBytes.put(worker.id(), bytes);
+                spans.computeIfAbsent(worker.id(), _ -> new ArrayList<>()).add(shard.span());
+            }
+        }
+        return spans;
+    }
+
+    private static long storedBytes(PlanInput pool, WorkerAllocation worker) {
+        return pool.published().stream()
+                .flatMapToLong(model ->
+                        worker.storedSpans(model.id()).stream()
+                                .filter(model.cuts()::allow)
+                                .mapToLong(model.footprint()::weightBytes))
+                .sum();
+    }
+
+    private static PlanInput besidePinned(PlanInput pool, PlanModel model) {
+        Stream<PlanModel> pinned =
+                pool.models().stream()
+                        .filter(other -> !other.onDemand() && !other.name().equals(model.name()));
+        return KvCacheSizer.cap(pool.withModels(Stream.concat(pinned, Stream.of(model)).toList()));
     }
 
     private static ModelAllocation foresee(PlanInput input, PlanModel model) {

@@ -146,7 +146,13 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             proposals.forEach(this::propose);
             // After the proposals, so that a prefetch is assigned before it leaves the list.
             liveness.prefetches()
-                    .set(new PlannedPrefetches.Snapshot(controller.prefetches(), isLeader));
+                    .set(
+                            new PlannedPrefetches.Snapshot(
+                                    controller.prefetches(),
+                                    isLeader,
+                                    liveness.prefetches()
+                                            .provisional()
+                                            .prune(state, liveness.clockMillis())));
         } catch (LogUnavailableException e) {
             LOG.warn(
                     "a placement could not be adopted and will be tried again: {}", e.getMessage());

@@ -91,7 +91,12 @@ final class PlanInputBuilder {
                         .sorted(
                                 Comparator.comparingLong(ModelRecord::publishedAtMillis)
                                         .thenComparing(ModelRecord::id))
-                        .map(model -> toPlanModel(model, snapshot, history))
+                        .map(model ->
+                                toPlanModel(
+                                        model,
+                                        state,
+                                        !snapshot.modelsWithoutSource().contains(model.id()),
+                                        history.demand(model.id())))
                         .toList();
         return new PlanInput(
                 workers,
@@ -155,9 +160,8 @@ final class PlanInputBuilder {
         return serving;
     }
 
-    private static PlanModel toPlanModel(
-            ModelRecord model, PlacementSnapshot snapshot, ReportHistory history) {
-        PoolState state = snapshot.state();
+    static PlanModel toPlanModel(
+            ModelRecord model, PoolState state, boolean hasSource, long demand) {
         ModelRecord draft = state.models().get(model.draftModelId());
         int draftPositions = Math.min(DRAFT_POSITIONS, state.policy().kvPositions());
         return new PlanModel(
@@ -167,8 +171,8 @@ final class PlanInputBuilder {
                 model.manifest().preferredCuts(state.cluster().level()),
                 model.manifest().oldestRelease(),
                 model.minStages(),
-                !snapshot.modelsWithoutSource().contains(model.id()),
-                history.demand(model.id()),
+                hasSource,
+                demand,
                 state.contextLength(model),
                 draft == null
                         ? 0

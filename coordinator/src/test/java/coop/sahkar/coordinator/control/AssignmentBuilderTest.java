@@ -66,7 +66,7 @@ class AssignmentBuilderTest {
         SortedMap<String, List<HeldShard>> planned =
                 new TreeMap<>(Map.of("tail", List.of(new HeldShard(SMALL.id(), new Span(0, 2)))));
         AssignmentBuilder leader =
-                assignments().prefetching(new PlannedPrefetches.Snapshot(planned, true));
+                assignments().prefetching(new PlannedPrefetches.Snapshot(planned, true, List.of()));
         assertThat(leader.of("tail", _ -> false).getShardsList())
                 .isEqualTo(assignments().of("tail", _ -> false).getShardsList());
         assertThat(leader.of("tail", _ -> false).getPrefetches().getShards(0).getSourcesList())
@@ -74,7 +74,8 @@ class AssignmentBuilderTest {
         assertThat(leader.of("head", _ -> false).hasPrefetches()).as("an empty list").isTrue();
 
         AssignmentBuilder follower =
-                assignments().prefetching(new PlannedPrefetches.Snapshot(planned, false));
+                assignments()
+                        .prefetching(new PlannedPrefetches.Snapshot(planned, false, List.of()));
         assertThat(follower.of("tail", _ -> false).hasPrefetches()).isFalse();
         assertThat(follower.hasRelayedSource("tail", "far")).isTrue();
         assertThat(follower.needsModel("tail", SMALL.id())).isTrue();

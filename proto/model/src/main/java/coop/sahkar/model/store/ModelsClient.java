@@ -9,6 +9,7 @@ import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.AnnounceReply;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.Manifest;
@@ -21,11 +22,16 @@ import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** A client for the coordinators' Models service. Tries each coordinator until one responds. */
 public final class ModelsClient {
+    private static final Logger LOG = LoggerFactory.getLogger(ModelsClient.class);
+
     private static final long RETRY_TIMEOUT_MILLIS = 8_000;
     private static final long CALL_TIMEOUT_MILLIS = 9_000;
     private static final long INITIAL_BACKOFF_MILLIS = 250;
@@ -59,6 +65,17 @@ public final class ModelsClient {
         long millis = CALL_TIMEOUT_MILLIS + request.getSerializedSize() / MIN_BYTES_PER_MILLI;
         return callWithRetry(
                 "the model cannot be published", millis, stub -> stub.publish(request));
+    }
+
+    /** Announces a model to one coordinator, without a retry; empty if that fails or is refused. */
+    public Optional<AnnounceReply> announce(String coordinator, PublishRequest request) {
+        long millis = CALL_TIMEOUT_MILLIS + request.getSerializedSize() / MIN_BYTES_PER_MILLI;
+        try {
+            return Optional.of(callOne(coordinator, millis, stub -> stub.announce(request)));
+        } catch (StatusRuntimeException e) {
+            LOG.debug("{} did not accept the announcement: {}", coordinator, e.getStatus());
+            return Optional.empty();
+        }
     }
 
     /** Lists the versions of a model, first the one that has the name. */

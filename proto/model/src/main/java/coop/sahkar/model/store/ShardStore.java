@@ -115,6 +115,33 @@ public final class ShardStore {
         }
     }
 
+    /** True for the manifest of a model that its publisher is still reading. */
+    public static boolean isProvisional(GgufManifest manifest) {
+        return manifest.tensors().stream().map(ShardStore::piece).allMatch(Piece::isProvisional);
+    }
+
+    /** Downloads a shard of a provisional manifest; see {@link TensorStore#downloadProvisional}. */
+    public void downloadProvisional(
+            GgufManifest manifest,
+            Span span,
+            boolean mtp,
+            List<String> sources,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
+            Metadata keyValues =
+                    manifest.needsTokenizer(span)
+                            ? fetchKeyValues(manifest, fetcher, cancellation)
+                            : manifest.metadata();
+            ShardLayout layout = layout(ShardPlan.of(manifest, span, keyValues, mtp));
+            store.downloadProvisional(
+                    StoredKey.shard(manifest.id(), span), layout, fetcher, progress, cancellation);
+        } catch (GgufException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
     /**
      * Downloads a model's projector unless it is on disk, and pins it. Blocks until it is complete.
      *

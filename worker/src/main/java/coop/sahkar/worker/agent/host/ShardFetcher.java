@@ -215,8 +215,15 @@ public final class ShardFetcher {
                 LOG.debug("the projector is fetched when its head is loaded", e);
             }
         }
-        obtain(manifest, span, spec.mtp() && options.mtp(), spec.sources(), progress, cancellation)
-                .close();
+        boolean mtp = spec.mtp() && options.mtp();
+        if (ShardStore.isProvisional(manifest)) {
+            try (TunneledSources sources = sourceConnector.apply(spec.sources())) {
+                store.downloadProvisional(
+                        manifest, span, mtp, sources.addresses(), progress, cancellation);
+            }
+        } else {
+            obtain(manifest, span, mtp, spec.sources(), progress, cancellation).close();
+        }
     }
 
     /** Verifies a loaded shard's files unless that was done recently; false if one is damaged. */

@@ -330,7 +330,10 @@ public final class AccessTable {
                     row("Check whether a model fits", ANY_NODE)
                             .grpc(ModelsGrpc.getFitForNodeMethod()),
                     row("Publish a model", PUBLISHER_NODE)
-                            .grpc(ModelsGrpc.getPublishMethod(), PublishersGrpc.getOfferMethod()),
+                            .grpc(
+                                    ModelsGrpc.getPublishMethod(),
+                                    ModelsGrpc.getAnnounceMethod(),
+                                    PublishersGrpc.getOfferMethod()),
                     row("Manage the cluster, take a backup", COORDINATOR_NODE)
                             .grpc(
                                     ClusterGrpc.getJoinMethod(),

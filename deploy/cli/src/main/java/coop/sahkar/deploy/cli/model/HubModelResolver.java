@@ -78,7 +78,8 @@ public final class HubModelResolver {
         try (Progress bar =
                         Progress.ofBytes(
                                 "Reading " + origin.fileName(), origin.model().fileBytes());
-                Publication published = Publisher.publish(origin, options, bar::update)) {
+                Publication published =
+                        Publisher.publish(origin, options, bar::update, bar::printLine, _ -> {})) {
             published.warning().ifPresent(note);
             return published.modelId();
         } catch (StoreException e) {

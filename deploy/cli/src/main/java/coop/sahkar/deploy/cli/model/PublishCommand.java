@@ -360,7 +360,7 @@ public final class PublishCommand extends Subcommand {
         long bytes = origin.model().fileBytes();
         origin.keepLongScanUnder(data.path(""));
         try (Progress bar = Progress.ofBytes("Reading " + origin.fileName(), bytes)) {
-            return Publisher.publish(origin, options, bar::update);
+            return Publisher.publish(origin, options, bar::update, bar::printLine, _ -> {});
         } catch (StoreException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }

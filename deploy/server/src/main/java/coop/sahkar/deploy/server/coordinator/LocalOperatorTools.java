@@ -179,6 +179,7 @@ final class LocalOperatorTools implements OperatorTools {
                             origin,
                             options,
                             listener::onProgress,
+                            listener::onNotice,
                             id ->
                                     coordinator
                                             .adoptedModels()

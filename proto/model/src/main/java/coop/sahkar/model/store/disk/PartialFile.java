@@ -21,7 +21,9 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * A file that is being downloaded. Pieces are written directly to their final offsets, so the
- * weights are stored only once. Data from an earlier run is hashed again before it is reused.
+ * weights are stored only once. Data from an earlier run is hashed again before it is reused. A
+ * provisional piece is accepted as it arrives, and verified only when {@link PieceSalvage} copies
+ * it.
  */
 final class PartialFile implements AutoCloseable {
     private static final long JOURNAL_STEP_BYTES = 8L << 20;
@@ -46,6 +48,10 @@ final class PartialFile implements AutoCloseable {
             Piece piece = placed.piece();
             if (recordedBytes <= 0 || recordedBytes > piece.bytes()) {
                 return new ResumeState(0, digest, false);
+            }
+            if (piece.isProvisional()) {
+                long kept = Math.clamp(channel.size() - placed.position(), 0, recordedBytes);
+                return new ResumeState(kept, digest, kept == piece.bytes());
             }
             long read =
                     Digests.update(digest, channel, placed.position(), recordedBytes, cancellation);
@@ -216,7 +222,7 @@ final class PartialFile implements AutoCloseable {
 
         @Override
         public boolean verify() throws IOException {
-            complete = Sha256.hex(digest).equals(piece().sha256());
+            complete = piece().isProvisional() || Sha256.hex(digest).equals(piece().sha256());
             if (!complete) {
                 addProgress(-bytesReceived);
                 bytesReceived = 0;

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The text index kept next to a stored file. The first line holds the file's length. Each further
@@ -37,17 +38,34 @@ final class PieceIndex {
         return fileBytes;
     }
 
-    /** Returns the size of the pieces whose content the other file has too. */
+    /** True if the file lacks a checksum, and can therefore never be completed. */
+    boolean isProvisional() {
+        return pieces.stream().anyMatch(placed -> placed.piece().isProvisional());
+    }
+
+    /** Returns the size of the pieces whose content the other file has too, or probably has. */
     long sharedBytes(PieceIndex other) {
-        Set<String> digests =
+        Set<String> wanted =
                 other.pieces.stream()
-                        .map(placed -> placed.piece().sha256())
+                        .flatMap(placed -> wantedKeys(placed.piece()))
                         .collect(Collectors.toSet());
         return pieces.stream()
                 .map(ShardLayout.PlacedPiece::piece)
-                .filter(piece -> digests.contains(piece.sha256()))
+                .filter(piece -> wanted.contains(contentKey(piece)))
                 .mapToLong(Piece::bytes)
                 .sum();
+    }
+
+    /** Identifies a stored piece by its checksum or, without one, by its place in the model. */
+    static String contentKey(Piece piece) {
+        return piece.isProvisional()
+                ? piece.offset() + " " + piece.bytes() + " " + piece.name()
+                : piece.sha256();
+    }
+
+    /** Returns the content keys of the stored pieces that may supply this one. */
+    static Stream<String> wantedKeys(Piece piece) {
+        return Stream.of(contentKey(piece), contentKey(piece.provisional())).distinct();
     }
 
     /**

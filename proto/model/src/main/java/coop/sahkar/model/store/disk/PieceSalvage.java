@@ -8,11 +8,11 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.stream.Collectors;
 
 /**
  * Fills a download with pieces of files that a local source cannot read: abandoned downloads, and
@@ -55,16 +55,19 @@ final class PieceSalvage {
             return;
         }
         SortedMap<Integer, Long> recorded = DownloadJournal.read(paths.journal());
-        Map<String, List<PieceTarget>> missing =
-                download.missing().stream()
-                        .collect(Collectors.groupingBy(target -> target.piece().sha256()));
+        Map<String, List<PieceTarget>> missing = new HashMap<>();
+        for (PieceTarget target : download.missing()) {
+            PieceIndex.wantedKeys(target.piece())
+                    .forEach(key ->
+                            missing.computeIfAbsent(key, _ -> new ArrayList<>()).add(target));
+        }
         try (FileChannel source =
                 FileChannel.open(
                         paths.partial(), StandardOpenOption.READ, StandardOpenOption.WRITE)) {
             for (int i = index.pieces().size() - 1; i >= 0; i--) {
                 ShardLayout.PlacedPiece placed = index.pieces().get(i);
-                List<PieceTarget> targets =
-                        missing.getOrDefault(placed.piece().sha256(), List.of());
+                String key = PieceIndex.contentKey(placed.piece());
+                List<PieceTarget> targets = missing.getOrDefault(key, List.of());
                 if (!targets.isEmpty() && recorded.getOrDefault(i, 0L) == placed.piece().bytes()) {
                     List<PieceTarget> failed = new ArrayList<>();
                     for (PieceTarget target : targets) {
@@ -72,7 +75,7 @@ final class PieceSalvage {
                             failed.add(target);
                         }
                     }
-                    missing.put(placed.piece().sha256(), failed);
+                    missing.put(key, failed);
                     download.sync();
                 }
                 if (truncate) {

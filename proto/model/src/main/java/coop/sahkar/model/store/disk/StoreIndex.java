@@ -1,6 +1,7 @@
 package coop.sahkar.model.store.disk;
 
 import coop.sahkar.model.store.piece.Piece;
+import coop.sahkar.model.store.piece.ShardKey;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -50,6 +51,19 @@ final class StoreIndex {
 
         Entry(StoredKey key) {
             this.key = key;
+        }
+
+        boolean isProvisional() {
+            return pieces != null && pieces.isProvisional();
+        }
+
+        /**
+         * True for a provisional download of which most moves into this other file of its model.
+         */
+        boolean isSupersededBy(StoredKey otherKey, PieceIndex other) {
+            return isProvisional()
+                    && ShardKey.haveSameName(key.modelId(), otherKey.modelId())
+                    && 2 * sharedBytes(other) > bytes;
         }
 
         long sharedBytes(PieceIndex other) {
@@ -165,6 +179,7 @@ final class StoreIndex {
                         .filter(entry ->
                                 priority(entry.key) == Priority.NONE
                                         || priority(entry.key).compareTo(priority) < 0)
+                        .filter(entry -> entry.isProvisional() || !pieces.isProvisional())
                         .toList();
         long usedBytes = usedBytes();
         long neededBytes = usedBytes - target.bytes + pieces.fileBytes();
@@ -177,9 +192,14 @@ final class StoreIndex {
                             || (priority != Priority.NONE && minBytes - releasedBytes <= maxBytes));
         }
         long diskBytes = usedBytes + freeBytes;
+        if (pieces.isProvisional() && minBytes > diskBytes) {
+            return new Refused(minBytes - pieces.fileBytes(), false);
+        }
         long limit = minBytes <= diskBytes ? Math.min(maxBytes, diskBytes) : maxBytes;
         List<OtherFile> evicted =
-                neededBytes > limit ? evict(lesser, neededBytes - limit, pieces) : List.of();
+                neededBytes > limit || lesser.stream().anyMatch(Entry::isProvisional)
+                        ? evict(lesser, neededBytes - limit, key, pieces)
+                        : List.of();
         entries.put(key, target);
         target.bytes = pieces.fileBytes();
         target.pinCount++;
@@ -192,18 +212,24 @@ final class StoreIndex {
         return files.stream().filter(filter).mapToLong(entry -> entry.bytes).sum();
     }
 
-    private List<OtherFile> evict(List<Entry> candidates, long bytes, PieceIndex successor) {
+    private List<OtherFile> evict(
+            List<Entry> candidates, long bytes, StoredKey key, PieceIndex successor) {
         Map<StoredKey, Long> shared = new TreeMap<>();
         candidates.forEach(entry -> shared.put(entry.key, entry.sharedBytes(successor)));
         Comparator<Entry> order =
-                Comparator.comparing((Entry entry) -> priority(entry.key))
+                Comparator.comparing((Entry entry) -> !entry.isSupersededBy(key, successor))
+                        .thenComparing(entry -> priority(entry.key))
+                        // A model's small files are obtained before the shard that needs its
+                        // provisional download.
+                        .thenComparing(entry -> entry.isProvisional() != key.shard().isPresent())
                         .thenComparing(
                                 entry -> 2 * shared.getOrDefault(entry.key, 0L) < entry.bytes)
                         .thenComparingLong(entry -> entry.lastUse);
         List<OtherFile> evicted = new ArrayList<>();
         long freedBytes = 0;
         for (Entry entry : candidates.stream().sorted(order).toList()) {
-            if (freedBytes < bytes && entry.pinCount == 0) {
+            if ((freedBytes < bytes || entry.isSupersededBy(key, successor))
+                    && entry.pinCount == 0) {
                 freedBytes += entry.bytes;
                 entry.bytes = 0;
                 entry.complete = false;
@@ -240,6 +266,15 @@ final class StoreIndex {
             }
         }
         return found;
+    }
+
+    /** True while a provisional download that shares pieces with a file is in use. */
+    synchronized boolean hasPinnedProvisional(PieceIndex pieces) {
+        return entries.values().stream()
+                .anyMatch(entry ->
+                        entry.pinCount > 0
+                                && entry.isProvisional()
+                                && entry.sharedBytes(pieces) > 0);
     }
 
     /** Pins a file and returns its pieces; empty unless it is complete. */

@@ -54,6 +54,9 @@ public final class TensorStore implements TensorCatalog {
 
     private static final long SPACE_POLL_MILLIS = 100;
 
+    /** How long a download waits for a cancelled provisional one, whose pieces it reuses. */
+    private static final long MAX_PROVISIONAL_WAIT_MILLIS = 30_000;
+
     private final Time time;
     private final Path directory;
     private final FileOpener opener;
@@ -231,6 +234,45 @@ public final class TensorStore implements TensorCatalog {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
+        PieceIndex pieces = PieceIndex.of(layout);
+        if (pieces.isProvisional()) {
+            throw new StoreException(
+                    "the manifest of %s lacks checksums; publish the model again"
+                            .formatted(key.modelId()));
+        }
+        long deadlineMillis = time.monotonicMillis() + MAX_PROVISIONAL_WAIT_MILLIS;
+        while (index.hasPinnedProvisional(pieces) && time.monotonicMillis() < deadlineMillis) {
+            cancellation.throwIfCancelled();
+            time.sleep(SPACE_POLL_MILLIS, TimeUnit.MILLISECONDS);
+        }
+        downloadAndPin(key, layout, fetcher, progress, cancellation);
+        return new StoredFile(
+                paths(key).file(), layout.fileBytes(), RunOnce.of(() -> index.unpin(key)));
+    }
+
+    /**
+     * Downloads pieces whose checksums are not known yet, and evicts no verified file for them. The
+     * file stays a partial download, so it is never listed, loaded or served. {@link #obtain} later
+     * takes the pieces that match their checksums.
+     */
+    public void downloadProvisional(
+            StoredKey key,
+            ShardLayout layout,
+            PieceFetcher fetcher,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        downloadAndPin(key, layout, fetcher, progress, cancellation);
+        index.unpin(key);
+    }
+
+    private void downloadAndPin(
+            StoredKey key,
+            ShardLayout layout,
+            PieceFetcher fetcher,
+            FetchProgress progress,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
         ReentrantLock lock = locks.computeIfAbsent(key, _ -> new ReentrantLock());
         lock.lockInterruptibly();
         try {
@@ -247,8 +289,6 @@ public final class TensorStore implements TensorCatalog {
                 }
             }
             progress.onProgress(layout.pieceBytes(), layout.pieceBytes());
-            return new StoredFile(
-                    paths(key).file(), layout.fileBytes(), RunOnce.of(() -> index.unpin(key)));
         } finally {
             lock.unlock();
         }
@@ -382,6 +422,9 @@ public final class TensorStore implements TensorCatalog {
                         PartialFile.open(paths, layout, opener, progress, cancellation)) {
                     salvage(new PieceSalvage(file, cancellation), pieces, evicted);
                     new ParallelFetch(fetcher, cancellation).run(file.missing());
+                    if (pieces.isProvisional()) {
+                        return;
+                    }
                     file.finish();
                 }
                 FileStamp.ofNewFile(paths.file()).save(paths, time.now());

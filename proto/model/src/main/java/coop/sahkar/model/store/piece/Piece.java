@@ -23,6 +23,8 @@ public record Piece(String name, long offset, long bytes, String sha256) {
 
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
+    private static final String UNKNOWN_SHA256 = "0".repeat(64);
+
     public Piece {
         if (offset < 0 || bytes < 0 || offset > Long.MAX_VALUE - bytes) {
             throw new IllegalArgumentException("not a byte range: " + offset + " + " + bytes);
@@ -35,6 +37,16 @@ public record Piece(String name, long offset, long bytes, String sha256) {
     /** True if the other piece has this name and checksum, at any offset. */
     public boolean hasSameContent(Piece other) {
         return name.equals(other.name) && sha256.equals(other.sha256);
+    }
+
+    /** True if the checksum is not known yet, because the publisher is still reading the model. */
+    public boolean isProvisional() {
+        return sha256.equals(UNKNOWN_SHA256);
+    }
+
+    /** Returns this piece as a provisional manifest describes it. */
+    public Piece provisional() {
+        return new Piece(name, offset, bytes, UNKNOWN_SHA256);
     }
 
     /** Returns the piece's name for error messages. */

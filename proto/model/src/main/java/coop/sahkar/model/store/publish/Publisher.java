@@ -8,6 +8,7 @@ import coop.sahkar.model.gguf.TensorSummary;
 import coop.sahkar.model.gguf.ZeroCheck;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.ShardStore;
+import coop.sahkar.model.store.fetch.DigestTarget;
 import coop.sahkar.model.store.fetch.Sources;
 import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.model.store.piece.StoreException;
@@ -17,6 +18,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -52,14 +54,19 @@ public final class Publisher {
     public static Publication publish(
             ModelOrigin origin, PublishOptions options, ProgressListener progress)
             throws StoreException, InterruptedException {
-        return publish(origin, options, progress, _ -> {});
+        return publish(origin, options, progress, _ -> {}, _ -> {});
     }
 
-    /** Publishes a model, and passes its id to {@code beforeRegistration} once it has been read. */
+    /**
+     * Publishes a model, and passes its id to {@code beforeRegistration} once it has been read.
+     *
+     * @param onNotice receives messages for the user during the scan, on another thread
+     */
     public static Publication publish(
             ModelOrigin origin,
             PublishOptions options,
             ProgressListener progress,
+            Consumer<String> onNotice,
             Consumer<String> beforeRegistration)
             throws StoreException, InterruptedException {
         boolean succeeded = false;
@@ -74,7 +81,8 @@ public final class Publisher {
             new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
             PreviousVersions versions = new PreviousVersions(name, options);
             String inheritedTemplate = versions.checkReplacement(origin);
-            List<TensorSummary> summaries = origin.scan(options.threads(), progress);
+            List<TensorSummary> summaries =
+                    scan(origin, externalSources, options.withName(name), progress, onNotice);
             Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
             List<String> digests = TensorSummary.digests(summaries);
             GgufManifest manifest = buildManifest(origin, name, options.chatTemplate(), digests);
@@ -103,6 +111,28 @@ public final class Publisher {
             if (!succeeded) {
                 origin.close();
             }
+        }
+    }
+
+    /** Reads the model. Workers download it meanwhile if they can do so without this process. */
+    private static List<TensorSummary> scan(
+            ModelOrigin origin,
+            List<String> sources,
+            PublishOptions options,
+            ProgressListener progress,
+            Consumer<String> onNotice)
+            throws IOException, StoreException, InterruptedException {
+        List<String> webSources =
+                sources.stream().filter(source -> source.startsWith("http")).toList();
+        boolean gated = origin.requiresServing() && options.sources().isEmpty();
+        if (webSources.isEmpty() || gated) {
+            return origin.scan(options.threads(), progress);
+        }
+        List<String> unknown =
+                Collections.nCopies(origin.model().tensors().size(), DigestTarget.UNKNOWN_SHA256);
+        GgufManifest provisional = buildManifest(origin, options.name(), "", unknown);
+        try (var _ = new Announcer(request(provisional, webSources, options), options, onNotice)) {
+            return origin.scan(options.threads(), progress);
         }
     }
 
@@ -174,6 +204,13 @@ public final class Publisher {
     static PublishReply register(
             GgufManifest manifest, List<String> sources, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
+        return new ModelsClient(options.coordinators(), options.transport(), options.time())
+                .publish(request(manifest, sources, options));
+    }
+
+    private static PublishRequest request(
+            GgufManifest manifest, List<String> sources, PublishOptions options)
+            throws IOException {
         Manifest wire = ManifestCodec.encode(manifest);
         PublishRequest.Builder request =
                 PublishRequest.newBuilder()
@@ -183,7 +220,6 @@ public final class Publisher {
         if (options.minStages() != PublishOptions.KEEP_MIN_STAGES) {
             request.setMinStages(options.minStages());
         }
-        return new ModelsClient(options.coordinators(), options.transport(), options.time())
-                .publish(request.build());
+        return request.build();
     }
 }

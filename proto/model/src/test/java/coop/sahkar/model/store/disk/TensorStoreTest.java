@@ -81,6 +81,51 @@ class TensorStoreTest {
         assertThat(source.maxConcurrentReads.get()).isBetween(1, 3);
     }
 
+    private void downloadProvisional(TensorStore store) throws Exception {
+        ShardLayout real = file.layout();
+        List<ShardLayout.PlacedPiece> pieces =
+                real.pieces().stream()
+                        .map(placed ->
+                                new ShardLayout.PlacedPiece(
+                                        placed.piece().provisional(), placed.position()))
+                        .toList();
+        ShardLayout layout = new ShardLayout(real.fileBytes(), real.literals(), pieces);
+        StoredKey key =
+                StoredKey.shard(
+                        Pieces.MODEL.replaceFirst("@.*", "@" + "9".repeat(64)), new Span(0, 2));
+        assertThatThrownBy(() -> obtain(store, key, layout, source))
+                .hasMessageContaining("lacks checksums");
+        PieceFetcher fetcher =
+                new PieceFetcher(Pieces.MODEL, List.of(source), QUICK, TestDefaults.TIME);
+        store.downloadProvisional(key, layout, fetcher, FetchProgress.NONE, new Cancellation());
+        assertThat(store.shards()).isEmpty();
+        assertThat(store.find(key.modelId(), pieces.getFirst().piece().name())).isEmpty();
+    }
+
+    @Test
+    void aProvisionalDownloadSurvivesARestartAndMovesWithinTheSpaceOfOneFile() throws Exception {
+        long oneFile = file.layout().fileBytes();
+        downloadProvisional(TensorStore.open(directory, oneFile, TestDefaults.TIME));
+        TensorStore store = TensorStore.open(directory, oneFile, TestDefaults.TIME);
+        downloadProvisional(store);
+
+        try (StoredFile stored = obtain(store)) {
+            assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
+        }
+        assertThat(source.bytesSent).hasValue(totalPieceBytes());
+        assertThat(store.usedBytes()).isEqualTo(oneFile);
+    }
+
+    @Test
+    void aProvisionalDownloadEvictsNoVerifiedFile() throws Exception {
+        TensorStore store =
+                TensorStore.open(directory, file.layout().fileBytes(), TestDefaults.TIME);
+        obtain(store).close();
+
+        assertThatThrownBy(() -> downloadProvisional(store)).hasMessageContaining("--disk");
+        assertThat(store.shards()).hasSize(1);
+    }
+
     @Test
     void fetchesAgainWhatACleanupHasDeleted() throws Exception {
         Path shards = directory.resolve("shards");
