@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.PlannedPrefetches;
+import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -12,6 +13,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
@@ -80,6 +82,37 @@ class AssignmentBuilderTest {
         assertThat(follower.hasRelayedSource("tail", "far")).isTrue();
         assertThat(follower.needsModel("tail", SMALL.id())).isTrue();
         assertThat(follower.needsModel("head", SMALL.id())).isFalse();
+    }
+
+    @Test
+    void anAnnouncedModelIsPrefetchedByIdleWorkersUntilItExpires() {
+        place();
+        ModelRecord model =
+                new ModelRecord(Fixtures.model("new", 6), List.of("http://h/new"), 0, 0);
+        ProvisionalModels announced = new ProvisionalModels();
+        announced.put(
+                new ProvisionalModels.Entry(
+                        model,
+                        new TreeMap<>(Map.of("head", List.of(HEAD), "tail", List.of(TAIL))),
+                        List.of("head", "tail")),
+                0);
+        SortedMap<String, List<HeldShard>> planned =
+                new TreeMap<>(Map.of("tail", List.of(new HeldShard(SMALL.id(), new Span(0, 2)))));
+        AssignmentBuilder leader =
+                assignments()
+                        .prefetching(
+                                new PlannedPrefetches.Snapshot(
+                                        planned,
+                                        true,
+                                        announced.prune(
+                                                state, ProvisionalModels.TIMEOUT_MILLIS - 1)));
+
+        assertThat(leader.of("head", _ -> false).getPrefetches().getShards(0).getSourcesList())
+                .containsExactly("http://h/new");
+        assertThat(leader.of("tail", _ -> false).getPrefetches().getShardsList())
+                .extracting(AssignedShard::getModelId)
+                .containsExactly(SMALL.id());
+        assertThat(announced.prune(state, ProvisionalModels.TIMEOUT_MILLIS)).isEmpty();
     }
 
     @Test
