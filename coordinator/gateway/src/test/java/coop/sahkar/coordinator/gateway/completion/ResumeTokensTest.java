@@ -81,6 +81,7 @@ class ResumeTokensTest {
                                 Capability.ENCODERS,
                                 Capability.V09_MODELS,
                                 Capability.LAZY_TABLES,
+                                Capability.PREFETCH,
                                 Capability.IMAGE_ENCODER));
         Ticket plain = ticket("caller", 3);
         Ticket ticket =
