@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
-import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.vote.SigningKey;
@@ -15,20 +14,15 @@ import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Cuts;
-import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
-import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.ImageTile;
-import java.lang.reflect.Constructor;
 import java.lang.reflect.Field;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
@@ -73,7 +67,6 @@ class CopyMethodsTest {
     private static final Map<String, Set<String>> ALSO_CHANGES =
             Map.ofEntries(
                     entry("CachedPrefix.withPositions", Set.of("sharedPrefix")),
-                    entry("Layout.withFetchPenalty", Set.of("totalWeightBytes")),
                     entry("ProgressEvents.withFastPings", Set.of("headersMillis", "pingMillis")),
                     entry("Prompts.withEchoes", Set.of("echo", "fillInMiddle")),
                     entry("Proposal.withResult", Set.of("filing", "votes")),
@@ -95,8 +88,6 @@ class CopyMethodsTest {
                                             random.number() % 1000, new ImageTile(1, 0, true))),
                     "LayerBytes",
                     random -> LayerBytes.uniform(2, random.number()),
-                    "Layout",
-                    CopyMethodsTest::layout,
                     "MerkleLog",
                     random -> MerkleLog.EMPTY.append(random.text()),
                     "RandomModel",
@@ -127,22 +118,6 @@ class CopyMethodsTest {
         int n = 1 + random.number() % 4000;
         return new WorkerRecord(
                 "w" + n, "host:" + n, "s" + n, "l" + n, n, n, n, n, "o" + n, "m" + n);
-    }
-
-    /** Its constructor asks each model for the size of its weights. */
-    private static Object layout(RandomValues random) throws ReflectiveOperationException {
-        ShardBuffers buffers = (ShardBuffers) random.next(ShardBuffers.class);
-        ModelFootprint footprint = new ModelFootprint(List.of(1L), 1, 1, false, 1, 1, buffers);
-        LlamaRelease release = (LlamaRelease) random.next(LlamaRelease.class);
-        PlanModel model = new PlanModel("m", "m", footprint, new Cuts(1, 1), release, 1, true, 1);
-        String placement = PlanModel.class.getPackageName();
-        Constructor<?> allocation =
-                Class.forName(placement + ".ModelAllocation")
-                        .getDeclaredConstructor(PlanModel.class, List.class);
-        allocation.setAccessible(true);
-        Object layout = random.filledClass(Class.forName(placement + ".Layout"));
-        set(layout, "models", List.of(allocation.newInstance(model, List.of(KvMode.LEGACY))));
-        return layout;
     }
 
     private static GenerateRequest prompt(RandomValues random) {
