@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -37,8 +38,10 @@ final class ChainFinder {
     /** Workers are in different regions if a hop between them takes longer. */
     private static final double REGION_NANOS = 25e6;
 
-    /** The starting orders that are improved, and the orders that each climb may try. */
-    private static final int MAX_CLIMBS = 3;
+    /** In a larger pool the best starting orders are nearly optimal, so only a few are improved. */
+    private static final int SMALL_POOL_WORKERS = 24;
+
+    private static final int LARGE_POOL_CLIMBS = 3;
 
     private static final int MAX_ORDERS_PER_CLIMB = 600;
 
@@ -102,16 +105,15 @@ final class ChainFinder {
                         sorted(
                                 shortlist,
                                 worker -> nanosPerUnit(worker, costs.hopNanos(center, worker)));
+                Predicate<WorkerAllocation> near =
+                        worker -> costs.hopNanos(center, worker) <= REGION_NANOS;
                 start(ranking);
-                start(
-                        ranking.stream()
-                                .sorted(
-                                        Comparator.comparing(worker ->
-                                                costs.hopNanos(center, worker) > REGION_NANOS))
-                                .toList());
+                start(ranking.stream().sorted(Comparator.comparing(near.negate()::test)).toList());
+                start(ranking.stream().filter(near).toList());
             }
         }
         start(largest);
+        start(sorted(shortlist, worker -> -worker.bytesPerSecond()));
         starts.sort(
                 Comparator.comparingInt((Start start) -> start.split().missingUnits())
                         .thenComparingLong(start ->
@@ -119,7 +121,7 @@ final class ChainFinder {
                                         ? 0
                                         : Math.round(start.split().chain().cost())));
         return starts.stream()
-                .limit(MAX_CLIMBS)
+                .limit(workers.size() <= SMALL_POOL_WORKERS ? starts.size() : LARGE_POOL_CLIMBS)
                 .map(start -> climb(start, largest))
                 .reduce((best, next) -> next.isBetterThan(best) ? next : best)
                 .map(LayerSplitter.Split::chain);
@@ -211,7 +213,9 @@ final class ChainFinder {
     private void addStart(LayerSplitter.@Nullable Split split, List<WorkerAllocation> ranking) {
         if (split != null
                 && starts.stream()
-                        .noneMatch(start -> start.split().order().equals(split.order()))) {
+                        .noneMatch(start ->
+                                start.split().order().equals(split.order())
+                                        && start.ranking().size() == ranking.size())) {
             starts.add(new Start(split, ranking));
         }
     }
@@ -321,7 +325,10 @@ final class ChainFinder {
                                     start.ranking().stream()
                                             .filter(worker -> !order.contains(worker))
                                             .limit(MAX_OUTSIDERS - 2),
-                                    largest.stream().filter(worker -> !order.contains(worker)))
+                                    largest.stream()
+                                            .filter(worker ->
+                                                    !order.contains(worker)
+                                                            && start.ranking().contains(worker)))
                             .distinct()
                             .limit(MAX_OUTSIDERS)
                             .toList();

@@ -91,6 +91,11 @@ final class Handover {
         return hasChain;
     }
 
+    /** Returns the outgoing shards that keep the model served until the target does. */
+    List<PlannedShard> bridge() {
+        return hasChain ? stillNeeded(outgoing, retained) : List.of();
+    }
+
     /** True if the target is reached once every assigned shard starts serving. */
     boolean canComplete() {
         List<PlannedShard> needed = stillNeeded(outgoing, retained);

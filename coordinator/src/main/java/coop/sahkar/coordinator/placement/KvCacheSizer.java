@@ -96,8 +96,8 @@ final class KvCacheSizer {
 
     /**
      * Keeps the caches of a worker's current shards if they fit, and enlarges those of new ones.
-     * New shards wait if making room for them would interrupt a model, unless they complete
-     * another.
+     * New shards wait if making room for them would interrupt a model, unless they complete another
+     * or belong to its next chain.
      */
     private List<AssignedShard> sizeCaches(String workerId, List<AssignedShard> planned) {
         PlanWorker worker = workers.get(workerId);
@@ -114,7 +114,9 @@ final class KvCacheSizer {
                 if (worker != null
                         && worker.reporting()
                         && freeBytes(worker, shards) < 0
-                        && (tryReload(worker, actual) || (urgent && isOnlyReplica(actual)))) {
+                        && (tryReload(worker, actual)
+                                || ((urgent || movesBoundary(actual, planned, seen))
+                                        && isOnlyReplica(actual)))) {
                     shards.set(i, planned.get(i));
                 }
             }
@@ -144,6 +146,16 @@ final class KvCacheSizer {
             return false;
         }
         return true;
+    }
+
+    /** True if a worker gets a shard of the same model with a span that no worker serves yet. */
+    private boolean movesBoundary(
+            AssignedShard old, List<AssignedShard> planned, List<AssignedShard> seen) {
+        return planned.stream()
+                .anyMatch(shard ->
+                        shard.modelId().equals(old.modelId())
+                                && !seen.contains(shard)
+                                && !servedSpans(shard.modelId()).contains(shard.span()));
     }
 
     private void addServedSpans(PlanWorker worker, Predicate<String> ofModel) {

@@ -271,20 +271,12 @@ public final class Planner {
                         .toList();
         placeChains(
                 model -> tuned.contains(model) ? ChainPlanner.Mode.TUNE : ChainPlanner.Mode.KEEP);
-        List<ModelAllocation> settled =
-                models.stream()
-                        .filter(model ->
-                                !model.primary().isEmpty() && model.transition() != POSTPONED)
-                        .toList();
-        settled.forEach(model -> model.orphans().forEach(model::remove));
-        new ReplicaPlanner(settled, roster.all(), chains).addReplicas();
+        addSpares();
         List<ModelAllocation> uncovered =
                 models.stream()
                         .filter(model -> !model.isCovered() && model.transition() != POSTPONED)
                         .toList();
-        models.stream()
-                .filter(ModelAllocation::isCovered)
-                .forEach(model -> StandbyPlanner.add(model, roster.all(), input));
+
         for (ModelAllocation model : models) {
             if (model.lacksImageChain()) {
                 lackingImageChain.add(model.id());
@@ -297,6 +289,30 @@ public final class Planner {
         models.forEach(Planner::handOver);
         roster.all().forEach(Planner::trimToMemory);
         return toPlan(uncovered);
+    }
+
+    /** Spares leave room for the outgoing shards, or a handover could wait forever. */
+    private void addSpares() {
+        List<ModelAllocation> settled =
+                models.stream()
+                        .filter(model ->
+                                !model.primary().isEmpty() && model.transition() != POSTPONED)
+                        .toList();
+        settled.forEach(model -> model.orphans().forEach(model::remove));
+        List<PlannedShard> outgoing =
+                settled.stream()
+                        .filter(model ->
+                                model.transition() != RELOAD
+                                        && !model.primary().stream()
+                                                .allMatch(PlannedShard::isServing))
+                        .flatMap(model -> new Handover(model).bridge().stream())
+                        .toList();
+        outgoing.forEach(shard -> shard.worker().reserve(shard.memoryBytes()));
+        new ReplicaPlanner(settled, roster.all(), chains).addReplicas();
+        models.stream()
+                .filter(ModelAllocation::isCovered)
+                .forEach(model -> StandbyPlanner.add(model, roster.all(), input));
+        outgoing.forEach(shard -> shard.worker().reserve(-shard.memoryBytes()));
     }
 
     /**

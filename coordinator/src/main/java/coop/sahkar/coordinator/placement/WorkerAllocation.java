@@ -350,6 +350,11 @@ final class WorkerAllocation {
         freeBytes -= shard.memoryBytes();
     }
 
+    /** Keeps memory from new shards; a negative amount gives it back. */
+    void reserve(long bytes) {
+        freeBytes -= bytes;
+    }
+
     void remove(PlannedShard shard) {
         if (shards.remove(shard)) {
             freeBytes += shard.memoryBytes();

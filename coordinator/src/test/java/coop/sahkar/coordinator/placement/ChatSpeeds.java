@@ -5,9 +5,12 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.Arrays;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.function.ToDoubleBiFunction;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /** One chat's tokens per second by the cost model, on rings that are found without the planner. */
 final class ChatSpeeds {
@@ -35,44 +38,70 @@ final class ChatSpeeds {
         return from == to ? 0 : costs.hopNanos(RealSizeModels.REGIONS.micros(from.id(), to.id()));
     }
 
-    /** The best ring among the shards of a placement that hold the context. */
+    /** The best ring of distinct workers among the shards of a placement that hold the context. */
     double of(Placement placement) {
-        List<Chain.Stage> stages =
-                workers.stream()
-                        .flatMap(worker ->
-                                placement.of(worker.id()).stream()
-                                        .filter(shard -> shard.kvCells() >= cells)
-                                        .map(shard -> new Chain.Stage(worker, shard.span())))
-                        .sorted(Comparator.comparing(Chain.Stage::span))
-                        .toList();
-        double[] own =
-                stages.stream().mapToDouble(stage -> nanos(stage.worker(), stage.span())).toArray();
+        Map<Chain.Stage, Double> stages = new LinkedHashMap<>();
+        workers.forEach(worker ->
+                placement.of(worker.id()).stream()
+                        .filter(shard -> shard.kvCells() >= cells)
+                        .forEach(shard ->
+                                stages.put(
+                                        new Chain.Stage(worker, shard.span()),
+                                        nanos(worker, shard.span()))));
         double best = NONE;
-        for (int head = 0; head < stages.size() && stages.get(head).span().isHead(); head++) {
-            double[] reach = new double[stages.size()];
-            Arrays.fill(reach, NONE);
-            reach[head] = own[head];
-            for (int i = head; i < reach.length; i++) {
-                Chain.Stage stage = stages.get(i);
-                if (stage.span().isTail(model.cuts().blockCount())) {
-                    best =
-                            Math.min(
-                                    best,
-                                    reach[i] + hop(stage.worker(), stages.get(head).worker()));
-                }
-                for (int next = i + 1; reach[i] < best && next < reach.length; next++) {
-                    if (stages.get(next).span().first() == stage.span().end()) {
-                        reach[next] =
-                                Math.min(
-                                        reach[next],
-                                        reach[i]
-                                                + own[next]
-                                                + hop(stage.worker(), stages.get(next).worker()));
-                    }
-                }
+        for (Chain.Stage head : stages.keySet()) {
+            if (head.span().isHead()) {
+                best =
+                        close(
+                                stages,
+                                List.of(head),
+                                nanos(head.worker(), head.span()),
+                                best,
+                                new LinkedHashMap<>());
             }
         }
         return 1e9 / best;
+    }
+
+    /**
+     * Extends a path in every way, and returns the best time so far.
+     *
+     * @param reached the best time to each stage on a path whose workers hold nothing else
+     */
+    private double close(
+            Map<Chain.Stage, Double> stages,
+            List<Chain.Stage> path,
+            double nanos,
+            double bound,
+            Map<Chain.Stage, Double> reached) {
+        Chain.Stage last = path.getLast();
+        if (nanos >= Math.min(bound, reached.getOrDefault(last, NONE))) {
+            return bound;
+        }
+        if (last.span().isTail(model.cuts().blockCount())) {
+            return Math.min(bound, nanos + hop(last.worker(), path.getFirst().worker()));
+        }
+        if (stages.keySet().stream().filter(stage -> isOn(path, stage)).count() == path.size()) {
+            reached.put(last, nanos);
+        }
+        double best = bound;
+        for (Map.Entry<Chain.Stage, Double> entry : stages.entrySet()) {
+            Chain.Stage next = entry.getKey();
+            if (next.span().first() == last.span().end() && !isOn(path, next)) {
+                best =
+                        close(
+                                stages,
+                                Stream.concat(path.stream(), Stream.of(next)).toList(),
+                                nanos + entry.getValue() + hop(last.worker(), next.worker()),
+                                best,
+                                reached);
+            }
+        }
+        return best;
+    }
+
+    private static boolean isOn(List<Chain.Stage> path, Chain.Stage stage) {
+        return path.stream().anyMatch(earlier -> earlier.worker() == stage.worker());
     }
 
     /** Fills the fastest workers of each set of regions, a unit at a time where it costs least. */

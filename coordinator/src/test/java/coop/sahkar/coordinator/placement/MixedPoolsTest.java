@@ -21,7 +21,12 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** One chat's speed and context in seeded pools of mixed donors, placed at once and grown. */
 @StricterInCampaign
 class MixedPoolsTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 20 : 2;
+    /** In seeds 16 and 18, a larger cache and a standby take memory that a handover needs. */
+    private static final int[] SEEDS =
+            Boolean.getBoolean("sahkar.campaign")
+                    ? IntStream.rangeClosed(1, 20).toArray()
+                    : new int[] {16, 18};
+
     private static final List<Integer> SIZES = List.of(5, 6, 7, 8, 12, 16, 30, 100, 300);
     private static final int MAX_SEARCHED = 8;
     private static final double MIN_SHARE = 0.9;
@@ -31,7 +36,7 @@ class MixedPoolsTest {
     void oneChatGetsNearlyTheBestRingWhateverTheOrderOfJoining(PlanModel model) {
         DoubleSummaryStatistics ofGreedy = new DoubleSummaryStatistics();
         DoubleSummaryStatistics ofOptimum = new DoubleSummaryStatistics();
-        for (int seed = 1; seed <= SEEDS; seed++) {
+        for (int seed : SEEDS) {
             PlannedPool grown = new PlannedPool(REGIONS, model);
             int lastContext = 0;
             double lastSpeed = 0;
