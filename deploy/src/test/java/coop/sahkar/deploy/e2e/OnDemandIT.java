@@ -278,11 +278,12 @@ class OnDemandIT {
             assertThat(pool.run("doctor")).contains(reduced);
             assertThat(pool.run("models", "fit", "long", "512"))
                     .containsPattern("long .* 512 +fits +~");
-            assertThat(
-                            json(new Http(pool.address()).get("/v1/pool"))
+            // The pages share a snapshot that may be two seconds old.
+            await().until(() ->
+                    json(new Http(pool.address()).get("/v1/pool"))
                                     .at("/models/0/context_missing_bytes")
-                                    .asLong())
-                    .isPositive();
+                                    .asLong()
+                            > 0);
             assertThat(pool.run("models", "fit", "nomic-embed-text-v1.5"))
                     .containsPattern("needs .* more");
         }
