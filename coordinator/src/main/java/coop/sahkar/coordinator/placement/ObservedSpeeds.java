@@ -8,13 +8,17 @@ import java.util.TreeMap;
 
 /**
  * Corrects the speed that a worker claims by the time that its shards take for a lone chat's
- * tokens. The correction is a power of two, and follows only what lasts a minute, so that a busy
- * moment moves no shard. Soft state.
+ * tokens. The correction follows only a large error that lasts a minute, so that a busy moment
+ * moves no shard. Soft state.
  */
 final class ObservedSpeeds {
     static final long WINDOW_MILLIS = 60_000;
 
-    private static final int MIN_SAMPLES = 3;
+    /** A worker reports about once a second. */
+    private static final int MIN_SAMPLES = 30;
+
+    /** A speed that is off by less than this factor stays as it is. */
+    private static final double MIN_ERROR = 1.5;
 
     /** Shorter steps are mostly overhead and scheduling noise. */
     private static final double MIN_STEP_NANOS = 20e6;
@@ -106,10 +110,10 @@ final class ObservedSpeeds {
                                 / Math.max(1, shallow.decode() - shallow.fixed()));
         if (samples.count >= MIN_SAMPLES && now - samples.startMillis >= WINDOW_MILLIS) {
             samples.count = 0;
-            if (samples.atLeast >= 2 * samples.slowdown) {
-                samples.slowdown = Math.scalb(1.0, Math.getExponent(samples.atLeast));
-            } else if (samples.atMost < samples.slowdown / 2) {
-                samples.slowdown = Math.scalb(2.0, Math.getExponent(samples.atMost));
+            if (samples.atLeast >= MIN_ERROR * samples.slowdown) {
+                samples.slowdown = samples.atLeast;
+            } else if (samples.atMost < samples.slowdown / MIN_ERROR) {
+                samples.slowdown = samples.atMost;
             }
         }
     }

@@ -16,7 +16,7 @@ final class StageCosts {
     private static final double MIN_REFERENCE_NANOS = 20e6;
 
     /** The penalty for downloading the whole model while it is served. */
-    private static final double FETCH_PENALTY = 0.02;
+    private static final double FETCH_PENALTY = 0.05;
 
     /** The same where the fewest bytes must win. */
     private static final double URGENT_FETCH_PENALTY = 100;

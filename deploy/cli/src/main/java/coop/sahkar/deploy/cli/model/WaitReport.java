@@ -22,7 +22,7 @@ final class WaitReport {
         String withoutProgress = reason.replaceAll(" \\(\\d+ %\\)", "");
         boolean due =
                 !withoutProgress.equals(lastReason) || elapsedMillis - lastMillis >= REPEAT_MILLIS;
-        if (elapsedMillis < INITIAL_DELAY_MILLIS || !due) {
+        if (elapsedMillis < INITIAL_DELAY_MILLIS || !due || reason.isBlank()) {
             return Optional.empty();
         }
         lastReason = withoutProgress;
