@@ -125,7 +125,7 @@ final class ReplicaPlanner {
         }
         changes.undo();
         // Replicas of the other spans may hold the workers that a complete second chain needs.
-        model.shards().stream().filter(PlannedShard::isSpare).toList().forEach(changes::evict);
+        model.shards().stream().filter(ReplicaPlanner::isMovable).toList().forEach(changes::evict);
         if (assignSpare(model, whole, changes)) {
             return true;
         }
@@ -143,6 +143,13 @@ final class ReplicaPlanner {
                                 changes.assign(
                                         model, stage.worker(), stage.span(), chain.kvCells())));
         return spare.isPresent();
+    }
+
+    /** Until a new primary chain serves, the handover may depend on any spare that does. */
+    private static boolean isMovable(PlannedShard shard) {
+        return shard.isSpare()
+                && (!shard.isServing()
+                        || shard.model().primary().stream().allMatch(PlannedShard::isServing));
     }
 
     /** Returns the spans whose only holder is a single point of failure, lowest capacity first. */
@@ -238,7 +245,7 @@ final class ReplicaPlanner {
     private List<PlannedShard> movableReplicas(SpanCapacities.Entry entry) {
         return capacities.model(entry).shards().stream()
                 .filter(shard -> shard.span().equals(entry.span()))
-                .filter(shard -> shard.isSpare() && shard.worker().shards().size() == 1)
+                .filter(shard -> isMovable(shard) && shard.worker().shards().size() == 1)
                 .limit(MAX_TRIES)
                 .toList();
     }

@@ -42,7 +42,7 @@ class DiskFullErrorsIT {
             pool.awaitPresent(1);
             try (Publication model = publish(pool, "tiny")) {
                 await().until(() ->
-                        explanation(pool).contains("disk space, and no worker can take"));
+                        explanation(pool).contains("disk space, and the workers can take"));
 
                 disk.grow(AMPLE_KILOBYTES);
 
