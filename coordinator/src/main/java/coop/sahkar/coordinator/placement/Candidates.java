@@ -48,7 +48,7 @@ final class Candidates {
         return Stream.of(
                         model.shards().stream().map(PlannedShard::worker),
                         withStoredShards.stream()
-                                .filter(worker -> !worker.storedSpans(model.id()).isEmpty()),
+                                .filter(worker -> !worker.spansOfAllVersions(model).isEmpty()),
                         fastestFirst.stream().filter(available).limit(MAX_PER_KIND),
                         largestFirst.stream().filter(available).limit(MAX_PER_KIND),
                         fastestFirst.stream().filter(WorkerAllocation::isIdle).limit(MAX_PER_KIND))

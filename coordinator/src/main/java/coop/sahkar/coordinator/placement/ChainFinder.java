@@ -228,7 +228,7 @@ final class ChainFinder {
         Span range = splitter.span(0, splitter.units());
         List<Chain.Stage> stored = new ArrayList<>();
         for (WorkerAllocation worker : workers) {
-            Set<Span> spans = new TreeSet<>(worker.storedSpans(model.id()));
+            Set<Span> spans = new TreeSet<>(worker.spansOfAllVersions(model));
             worker.shards().stream()
                     .filter(shard -> shard.model() == model)
                     .forEach(shard -> spans.add(shard.span()));

@@ -27,6 +27,9 @@ final class ChainPlanner {
 
     private static final double MIN_GAIN_NANOS = 2e6;
 
+    /** Hops that are faster by less than this, on average, may be so only through jitter. */
+    private static final double HOP_JITTER_NANOS = 8e6;
+
     /** A model that computes a token in less time is not moved for speed. */
     private static final double MIN_TUNED_NANOS = 3e6;
 
@@ -199,10 +202,16 @@ final class ChainPlanner {
             return found;
         }
         double reference = referenceNanos(model);
-        Chain present =
-                new StageCosts(model, model.kvCells(), input.distances(), reference, purpose)
-                        .chain(stages(model.primary()));
-        return isClearlyCheaper(found, present, reference) ? found : null;
+        StageCosts costs =
+                new StageCosts(model, model.kvCells(), input.distances(), reference, purpose);
+        Chain present = costs.chain(stages(model.primary()));
+        int hops = present.stages().size();
+        double hopGain = costs.hopNanos(present.stages()) - costs.hopNanos(found.stages());
+        boolean jitter =
+                found.stages().size() >= hops && hopGain > 0 && hopGain < hops * HOP_JITTER_NANOS;
+        Chain certain =
+                new Chain(found.stages(), found.kvCells(), found.cost() + (jitter ? hopGain : 0));
+        return isClearlyCheaper(certain, present, reference) ? found : null;
     }
 
     private @Nullable Chain search(

@@ -38,7 +38,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
 
     private final ReplicatedLog log;
     private final Liveness liveness;
-    private final Distances distances;
+    private final LatencyTable latencies;
     private final SourceMonitor sources;
     private final PeriodicTask loop;
 
@@ -60,7 +60,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             SourceMonitor sources,
             LatencyTable latencies,
             Time time) {
-        this.distances = (from, to) -> latencies.between(from, to, liveness.clockMillis()).micros();
+        this.latencies = latencies;
         this.log = log;
         this.time = time;
         this.liveness = liveness;
@@ -132,7 +132,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             sources.modelsWithoutSource(),
                             isLeader,
                             liveness.clockMillis(),
-                            distances,
+                            Distances.measured(latencies, state, presence, liveness.clockMillis()),
                             time.unixMillis(),
                             liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS),
                             liveness::resumesAtMillis);

@@ -118,17 +118,22 @@ final class StageCosts {
                         _ -> model.costs().hopNanos(distances.micros(from.id(), to.id())));
     }
 
-    /** Prices a chain, with the hop from its tail back to its head. Its stages must fit. */
+    /** Prices a chain. Its stages must fit. */
     Chain chain(List<Chain.Stage> stages) {
-        double cost = 0;
-        for (int i = 0; i < stages.size(); i++) {
-            Chain.Stage stage = stages.get(i);
-            cost +=
-                    of(stage.worker()).price(stage.span()).cost()
-                            + hopNanos(
-                                    stage.worker(), stages.get((i + 1) % stages.size()).worker());
+        double cost = hopNanos(stages);
+        for (Chain.Stage stage : stages) {
+            cost += of(stage.worker()).price(stage.span()).cost();
         }
         return new Chain(List.copyOf(stages), kvCells, cost);
+    }
+
+    /** Returns the time of a chain's hops, with the one from its tail back to its head. */
+    double hopNanos(List<Chain.Stage> stages) {
+        double nanos = 0;
+        for (int i = 0; i < stages.size(); i++) {
+            nanos += hopNanos(stages.get(i).worker(), stages.get((i + 1) % stages.size()).worker());
+        }
+        return nanos;
     }
 
     /** What one worker can take, if its spares and its shards of this model give way. */
@@ -209,7 +214,8 @@ final class StageCosts {
         private double penalty(Span span) {
             PlannedShard kept = kept(span);
             long layerBytes = model.spec().footprint().blockBytes().sum(span);
-            double bytes = worker.missingBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
+            double bytes =
+                    worker.expectedDownloadBytes(model, span) * (kept == null ? 1 : STARTED_SHARE);
             if (kept == null || !kept.isServing()) {
                 bytes += LOAD_SHARE * layerBytes;
             }

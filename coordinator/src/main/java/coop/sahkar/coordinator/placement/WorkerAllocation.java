@@ -37,6 +37,7 @@ final class WorkerAllocation {
 
     private final long gpuBytesPerSecond;
     private final List<PlannedShard> shards = new ArrayList<>(2);
+    private final Map<String, SortedSet<Span>> versions = new TreeMap<>();
     private long freeBytes;
     private @Nullable Map<String, SortedSet<Span>> stored;
 
@@ -262,10 +263,20 @@ final class WorkerAllocation {
 
     /** Returns the bytes of a span's layers that are in none of its stored shards. */
     long missingBytes(ModelAllocation model, Span span) {
+        return missingBytes(model, span, storedSpans(model.id()));
+    }
+
+    /** The same, but another version of a layer is expected to share half of its tensors. */
+    double expectedDownloadBytes(ModelAllocation model, Span span) {
+        return (missingBytes(model, span) + missingBytes(model, span, spansOfAllVersions(model)))
+                / 2.0;
+    }
+
+    private static long missingBytes(ModelAllocation model, Span span, SortedSet<Span> stored) {
         LayerBytes layers = model.spec().footprint().blockBytes();
         long missing = layers.sum(span);
         int counted = span.first();
-        for (Span held : storedSpans(model.id())) {
+        for (Span held : stored) {
             int first = Math.max(counted, held.first());
             int end = Math.min(span.end(), held.end());
             if (first < end) {
@@ -302,6 +313,25 @@ final class WorkerAllocation {
 
     /** Returns the spans of a model that it serves or has on disk, in order. */
     SortedSet<Span> storedSpans(String modelId) {
+        return stored().getOrDefault(modelId, Collections.emptySortedSet());
+    }
+
+    /** The same for all models with this model's name. */
+    SortedSet<Span> spansOfAllVersions(ModelAllocation model) {
+        return versions.computeIfAbsent(
+                model.id(),
+                id -> {
+                    SortedSet<Span> spans = new TreeSet<>(storedSpans(id));
+                    stored().forEach((other, held) -> {
+                        if (other.startsWith(model.spec().name() + "@")) {
+                            spans.addAll(held);
+                        }
+                    });
+                    return spans;
+                });
+    }
+
+    private Map<String, SortedSet<Span>> stored() {
         if (stored == null) {
             Map<String, SortedSet<Span>> all = new TreeMap<>();
             worker.onDisk()
@@ -314,7 +344,7 @@ final class WorkerAllocation {
                                     .add(shard.span()));
             stored = all;
         }
-        return stored.getOrDefault(modelId, Collections.emptySortedSet());
+        return stored;
     }
 
     boolean hasStoredShards() {

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.coordinator.liveness.LatencyTable;
+import coop.sahkar.proto.RelayEndpoint;
 
 /** Link costs from the workers' latency measurements, or estimates derived from them. */
 public record MeasuredLinkCosts(LatencyTable table, long nowMillis) implements LinkCosts {
@@ -22,12 +23,17 @@ public record MeasuredLinkCosts(LatencyTable table, long nowMillis) implements L
         if (to.isRelayed() && !table.hasMeasured(from.workerId(), to.workerId(), nowMillis)) {
             return path.micros() + RELAY_MICROS;
         }
-        boolean unmeasuredSameHost = !path.measured() && host(from).equals(host(to));
+        boolean unmeasuredSameHost =
+                !path.measured() && isSameMachine(from.endpoint(), to.endpoint());
         return unmeasuredSameHost ? SAME_HOST_MICROS : path.micros();
     }
 
-    private static String host(StageOffer offer) {
-        String endpoint = offer.endpoint();
+    /** True if both endpoints are ports of one machine. */
+    public static boolean isSameMachine(String endpoint, String other) {
+        return !RelayEndpoint.relayed(endpoint) && host(endpoint).equals(host(other));
+    }
+
+    private static String host(String endpoint) {
         int colon = endpoint.lastIndexOf(':');
         return colon < 0 ? endpoint : endpoint.substring(0, colon);
     }

@@ -14,17 +14,22 @@ import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -301,5 +306,66 @@ class RealSizePlacementTest {
                 .flatMap(ModelAllocation::primary)
                 .extracting(shard -> shard.worker().id())
                 .containsExactly(believed ? "claims.0" : "honest.0");
+    }
+
+    @Test
+    void neitherJitterNorTheOrderOfDownloadsMovesAShardOfAFastModel() {
+        for (long seed = 0; seed < 2; seed++) {
+            Random random = new Random(seed);
+            List<PlanWorker> homes =
+                    IntStream.range(0, 6)
+                            .mapToObj(i -> donor(i + ".0", 2, 40, 24, 700))
+                            .collect(Collectors.toCollection(ArrayList::new));
+            Placement placement = Placement.EMPTY;
+            for (int step = 0; step < 30; step++) {
+                long jitter = random.nextLong();
+                Distances distances =
+                        (from, to) ->
+                                10_000
+                                        + new Random(jitter + (from + to).hashCode() * 7919L)
+                                                .nextInt(7_000);
+                Plan plan =
+                        KvCacheSizer.plan(
+                                new PlanInput(homes, List.of(GPT_OSS), placement, 16_384, 256)
+                                        .withDistances(distances));
+                for (PlanWorker home : homes) {
+                    assertThat(plan.assignments().getOrDefault(home.id(), List.of()))
+                            .as("seed %d, step %d", seed, step)
+                            .containsAll(placement.of(home.id()));
+                }
+                placement = new Placement(step + 1, step, plan.assignments());
+                int next = random.nextInt(homes.size());
+                homes.set(next, advance(homes.get(next), placement));
+            }
+        }
+    }
+
+    @Test
+    void aNewVersionGoesToTheWorkersThatHaveTheLayersOfTheOldOne() {
+        List<Span> spans =
+                List.of(new Span(61, 80), new Span(20, 41), new Span(0, 20), new Span(41, 61));
+        List<PlanWorker> homes =
+                IntStream.range(0, 4)
+                        .mapToObj(i ->
+                                homes(4, 17.5)
+                                        .get(i)
+                                        .withOnDisk(
+                                                List.of(new HeldShard("70b@old", spans.get(i)))))
+                        .toList();
+        Plan plan =
+                KvCacheSizer.plan(
+                        new PlanInput(homes, List.of(DENSE_70B), Placement.EMPTY, 16_384, 256));
+        assertThat(plan.assignments().values().stream().map(shards -> shards.getFirst().span()))
+                .containsExactlyElementsOf(spans);
+    }
+
+    /** Returns the worker once it has downloaded its shards, or else once it has loaded them. */
+    private static PlanWorker advance(PlanWorker worker, Placement placement) {
+        List<AssignedShard> assigned = placement.of(worker.id());
+        List<HeldShard> files =
+                assigned.stream()
+                        .map(shard -> new HeldShard(shard.modelId(), shard.span()))
+                        .toList();
+        return worker.onDisk().equals(files) ? worker.serving(assigned) : worker.withOnDisk(files);
     }
 }
