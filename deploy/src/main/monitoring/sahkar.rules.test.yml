@@ -91,6 +91,7 @@ tests:
       - {series: 'sahkar_coordinator_ready{instance="a"}', values: '1x2000'}
       - {series: 'sahkar_certificate_expiry_timestamp_seconds{instance="a"}', values: '608400x2000'}
       - {series: 'sahkar_workers_excluded{instance="a"}', values: '0x180 1x1820'}
+      - {series: 'sahkar_workers_disputed{instance="a"}', values: '0x170 1x9 0x1820'}
     alert_rule_test:
       - alertname: SahkarCertificateOld
         eval_time: 3h
@@ -108,3 +109,5 @@ tests:
          exp_samples: [{labels: '{alertname="SahkarWorkerExcluded"}', value: 1}]}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing",alertname="SahkarWorkerExcluded"})', eval_time: 30h,
          exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing",alertname="SahkarWorkerDisputed"})', eval_time: 175m,
+         exp_samples: [{labels: '{alertname="SahkarWorkerDisputed"}', value: 1}]}

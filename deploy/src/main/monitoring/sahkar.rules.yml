@@ -130,4 +130,15 @@ groups:
           summary: A worker was excluded from the pool within the last day.
           description: >-
             'sahkar workers -c HOST:PORT' says which and why; mostly its memory or its graphics card is faulty. Tell its
-            donor, and let it in again with 'sahkar workers readmit NAME' when that is fixed.
+            donor. A quarantined worker returns once it passes checks; any other needs 'sahkar workers readmit NAME'.
+
+      - alert: SahkarWorkerDisputed
+        expr: max(sahkar_workers_disputed) > 0
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: Two workers disagree about a layer's results, so responses may be wrong.
+          description: >-
+            'sahkar workers -c HOST:PORT' names them. Start a worker on another machine to settle it, or exclude the
+            faulty one with 'sahkar workers exclude NAME'.

@@ -1,5 +1,6 @@
 // A stand-in GPU: a ggml backend that reserves address space, computes nothing, and counts what llama.cpp asks of it.
-// Tensors read back as zeros. StandInGpu.java compiles it and reads the counters.
+// Tensors read back as zeros, unless a fault says otherwise.
+// StandInGpu.java compiles it and reads the counters.
 //
 //   -DBACKEND='"CUDA"'  the backend's name; "MTL" selects Metal's scratch memory rule, any other name CUDA's
 //   -DMEMORY_MIB=24576  the memory that it reports
@@ -10,7 +11,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-enum fault { NO_FAULT, ABORT_IN_GRAPH, FAIL_IN_GRAPH, FAIL_TO_START };
+enum fault { NO_FAULT, ABORT_IN_GRAPH, FAIL_IN_GRAPH, FAIL_TO_START, WRONG_VALUES, NAN_IN_LAYERS };
 enum { ALIGNMENT = 128, MIN_OFFLOAD_ROWS = 32, MAX_GRAPHS = 256 };
 
 // In the order of StandInGpu.Field.
@@ -51,7 +52,10 @@ static void buffer_set(ggml_backend_buffer_t buffer, struct ggml_tensor *tensor,
 }
 
 static void buffer_get(ggml_backend_buffer_t buffer, const struct ggml_tensor *tensor, void *data, size_t offset, size_t size) {
-    memset(data, 0, size);
+    memset(data, stand_in.fault == NAN_IN_LAYERS && strncmp(tensor->name, "l_out", 5) == 0 ? 0xff : 0, size);
+    for (size_t i = 0; stand_in.fault == WRONG_VALUES && tensor->type == GGML_TYPE_F32 && i < size / sizeof(float); i++) {
+        ((float *)data)[i] = (float)rand() / RAND_MAX;
+    }
     stand_in.bytes_to_host += size;
     stand_in.copies++;
 }

@@ -57,6 +57,14 @@ public record AccountRegistry(
                 .anyMatch(key -> key.accountId().equals(accountId) && grants(key, role));
     }
 
+    /** Returns the ids of the accounts that have an active key with this role. */
+    public SortedSet<String> withActiveKey(Role role) {
+        return keys.values().stream()
+                .filter(key -> grants(key, role))
+                .map(ApiKey::accountId)
+                .collect(Collectors.toCollection(TreeSet::new));
+    }
+
     /** The ids of the accounts that have an active operator key. */
     public SortedSet<String> operators() {
         return keys.values().stream()

@@ -27,7 +27,9 @@ public enum Capability {
     /** Its memory formula leaves out the embedding tables that llama.cpp reads from disk. */
     LAZY_TABLES("embedding tables on disk", "upgrade it"),
     /** It downloads shards that it is not yet told to load. */
-    PREFETCH("downloads ahead of a change", "upgrade it");
+    PREFETCH("downloads ahead of a change", "upgrade it"),
+    /** It computes probes of its shards, and recomputes those of other workers as a witness. */
+    LAYER_CHECKS("checks by witnesses", "upgrade it");
 
     private final String description;
     private final String remedy;

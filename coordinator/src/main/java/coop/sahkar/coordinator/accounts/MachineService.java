@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
+import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
@@ -101,6 +102,11 @@ public final class MachineService extends AdminServiceBase {
     public void remove(Caller caller, String workerId) {
         PoolState state = log.latest();
         var _ = ownWorker(state, caller, workerId);
+        Exclusion exclusion = state.members().excluded().get(workerId);
+        if (exclusion != null && !exclusion.isQuarantine()) {
+            // The account's other machines inherit the exclusion only while it has this one.
+            AccountService.requireOperator(caller, "removes an excluded machine");
+        }
         long now = unixMillis.getAsLong();
         if (state.members().revoked().values().stream().filter(until -> until > now).count()
                 >= MAX_REVOKED_BY_OWNERS) {

@@ -11,20 +11,27 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.proto.Capability;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Audits workers one at a time, and excludes those that {@link SuspicionTracker} proves faulty. */
+/**
+ * Audits the workers of releases without layer checks, one at a time, and excludes those that
+ * {@link SuspicionTracker} proves faulty.
+ */
 final class Auditor {
     private static final Logger LOG = LoggerFactory.getLogger(Auditor.class);
 
@@ -106,7 +113,14 @@ final class Auditor {
 
     /** Returns whether any of these workers is under suspicion. */
     boolean hasSuspects(NavigableMap<String, WorkerPresence> serving) {
-        return suspicions.anySuspect(serving.navigableKeySet());
+        return suspicions.anySuspect(withoutLayerChecks(serving));
+    }
+
+    private static SortedSet<String> withoutLayerChecks(Map<String, WorkerPresence> workers) {
+        return workers.values().stream()
+                .filter(worker -> !worker.traits().has(Capability.LAYER_CHECKS))
+                .map(WorkerPresence::workerId)
+                .collect(Collectors.toCollection(TreeSet::new));
     }
 
     /**
@@ -119,10 +133,9 @@ final class Auditor {
             throws InterruptedException {
         budget.observeUse(useMicros);
         suspicions.retainWorkers(state.workers().keySet());
+        SortedSet<String> older = withoutLayerChecks(serving);
         SortedSet<String> candidates =
-                budget.allowsTrial()
-                        ? serving.navigableKeySet()
-                        : suspicions.dueExtraTrial(serving.navigableKeySet());
+                budget.allowsTrial() ? older : suspicions.dueExtraTrial(older);
         for (int i = 0; i < MAX_CANDIDATES; i++) {
             Optional<String> next = suspicions.nextToAudit(candidates);
             if (next.isEmpty()) {
@@ -179,17 +192,24 @@ final class Auditor {
         }
     }
 
+    /** Exclusions of workers that the pool has forgotten do not count. */
+    static boolean mayExclude(PoolState state) {
+        long excluded =
+                state.members().excluded().keySet().stream()
+                        .filter(id -> state.workers().containsKey(id))
+                        .count();
+        return excluded == 0 || (excluded + 1) * WORKERS_PER_EXCLUSION <= state.workers().size();
+    }
+
     private void exclude(PoolState state, String worker, Score score) {
         String reason =
                 "in %d of %d trials its output differed from that of two routes that agreed; its memory, CPU or GPU may be faulty"
                         .formatted(score.failedTrials(), score.conclusiveTrials());
-        int excluded = state.members().excluded().size();
-        if (excluded > 0 && (excluded + 1) * WORKERS_PER_EXCLUSION > state.workers().size()) {
+        if (!mayExclude(state)) {
             LOG.warn(
-                    "{} computes wrong results ({}), but {} workers are already excluded: investigate, and exclude it with 'sahkar workers exclude'",
+                    "{} computes wrong results ({}), but a quarter of the workers are already excluded: investigate, and exclude it with 'sahkar workers exclude'",
                     worker,
-                    reason,
-                    excluded);
+                    reason);
         } else {
             log.propose(new ExcludeWorker(new Exclusion(worker, reason, unixMillis.getAsLong())))
                     .ifPresentOrElse(

@@ -1,20 +1,24 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.liveness.CheckBoard;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.PlannedPrefetches;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AssignedDraft;
 import coop.sahkar.proto.v1.Assignment;
+import coop.sahkar.proto.v1.CheckTask;
 import coop.sahkar.proto.v1.Prefetches;
 import coop.sahkar.proto.v1.TicketKey;
 import java.util.ArrayList;
@@ -42,6 +46,7 @@ final class AssignmentBuilder {
     private final SortedMap<String, WorkerPresence> presence;
     private final BiFunction<String, ModelRecord, List<String>> publishedSources;
     private PlannedPrefetches.Snapshot prefetches = PlannedPrefetches.Snapshot.NONE;
+    private CheckBoard checks = new CheckBoard();
     private @Nullable ModelHolders holders;
 
     /** Creates a builder for one snapshot of the state and the workers. */
@@ -66,6 +71,12 @@ final class AssignmentBuilder {
     /** Includes the shards that workers should download ahead of a change. */
     AssignmentBuilder prefetching(PlannedPrefetches.Snapshot planned) {
         prefetches = planned;
+        return this;
+    }
+
+    /** Includes the leader's check tasks. */
+    AssignmentBuilder checking(CheckBoard board) {
+        checks = board;
         return this;
     }
 
@@ -97,7 +108,45 @@ final class AssignmentBuilder {
             assignment.setPrefetches(Prefetches.newBuilder().addAllShards(prefetches(workerId)));
         }
 
+        WorkerPresence worker = presence.get(workerId);
+        if (checks.isLeading() && worker != null && worker.traits().has(Capability.LAYER_CHECKS)) {
+            Exclusion exclusion = state.members().excluded().get(workerId);
+            assignment
+                    .getChecksBuilder()
+                    .addAllTasks(checkTasks(workerId))
+                    .setRecord(CheckAdapter.toWire(checks.findings(workerId)))
+                    .setQuarantine(exclusion == null ? "" : exclusion.reason());
+        }
         return assignment.build();
+    }
+
+    private List<CheckTask> checkTasks(String workerId) {
+        List<CheckTask> tasks = new ArrayList<>();
+        for (CheckBoard.Task task : checks.tasks(workerId)) {
+            ModelRecord model = state.models().get(task.layers().modelId());
+            if (model != null) {
+                CheckTask.Builder wire =
+                        CheckTask.newBuilder()
+                                .setId(task.id())
+                                .setSeed(task.seed())
+                                .setInput(task.input())
+                                .setLayers(
+                                        shard(
+                                                        workerId,
+                                                        new AssignedShard(
+                                                                model.id(),
+                                                                task.layers().span(),
+                                                                0),
+                                                        model)
+                                                .toBuilder()
+                                                .clearDraft());
+                if (task.shard() != null) {
+                    wire.setShard(Wire.toWire(task.shard())).getLayersBuilder().clearSources();
+                }
+                tasks.add(wire.build());
+            }
+        }
+        return tasks;
     }
 
     private List<coop.sahkar.proto.v1.AssignedShard> prefetches(String workerId) {
@@ -130,9 +179,13 @@ final class AssignmentBuilder {
                 .toList();
     }
 
-    /** Returns the assigned shards and the prefetches. */
+    /** Returns the assigned shards, the prefetches and the layers to check. */
     private Stream<coop.sahkar.proto.v1.AssignedShard> downloads(String workerId) {
-        return Stream.concat(shards(workerId).stream(), prefetches(workerId).stream());
+        return Stream.of(
+                        shards(workerId).stream(),
+                        prefetches(workerId).stream(),
+                        checkTasks(workerId).stream().map(CheckTask::getLayers))
+                .flatMap(shards -> shards);
     }
 
     /**

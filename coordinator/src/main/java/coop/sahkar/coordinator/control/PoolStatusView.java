@@ -15,13 +15,13 @@ import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
-import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.governance.record.MerkleLog;
@@ -53,6 +53,7 @@ import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
 
 /** Builds status snapshots for users from the replicated state and the workers' reports. */
 public final class PoolStatusView {
@@ -153,9 +154,11 @@ public final class PoolStatusView {
         ModelHolders holders = new ModelHolders(state, presence.values());
         facts.keySet().retainAll(state.models().keySet());
         for (ModelRecord model : state.models().values()) {
+            ModelCoverage.Builder coverage =
+                    coverage(state, model, availability(state, presence, model));
+            CheckAdapter.addCoverage(coverage, liveness.checks(), holders.of(model.id()));
             status.addModels(
-                    coverage(state, model, availability(state, presence, model))
-                            .setOnDisks(holders.isOnDisks(model.id()))
+                    coverage.setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
@@ -259,10 +262,7 @@ public final class PoolStatusView {
         state.verifiedOwner(worker.id())
                 .ifPresent(
                         owner -> status.setOwnerVerified(true).getHelloBuilder().setOwner(owner));
-        Exclusion exclusion = state.members().excluded().get(worker.id());
-        if (exclusion != null) {
-            status.setExcluded(exclusion.reason());
-        }
+        addStanding(status, state, presence.get(worker.id()), worker.id());
         DonorStatus donor = liveness.leases().donor(worker.id());
         status.setTerms(
                         DonorTerms.newBuilder()
@@ -299,6 +299,30 @@ public final class PoolStatusView {
                     .forEach(capability -> status.addMissingCapabilities(capability.wireName()));
         }
         return status.build();
+    }
+
+    private void addStanding(
+            WorkerStatus.Builder status,
+            PoolState state,
+            @Nullable WorkerPresence live,
+            String id) {
+        WorkerStandings standings = liveness.standings(state);
+        standings
+                .refusal(id)
+                .or(() -> standings.quarantine(id))
+                .ifPresent(exclusion ->
+                        status.setExcluded(
+                                        exclusion.workerId().equals(id)
+                                                ? exclusion.reason()
+                                                : "its account's %s is excluded"
+                                                        .formatted(exclusion.workerId()))
+                                .setQuarantined(exclusion.isQuarantine()));
+        status.setChecks(CheckAdapter.toWire(liveness.checks().findings(id)))
+                .setOnProbation(
+                        status.getExcluded().isEmpty()
+                                && live != null
+                                && live.isReporting()
+                                && liveness.isOnProbation(state, live));
     }
 
     private ModelCoverage.Builder coverage(

@@ -116,7 +116,8 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         if (!dial.hasTicket()) {
             AssignmentBuilder assignments =
                     new AssignmentBuilder(pool.state(), liveness.snapshot())
-                            .prefetching(liveness.prefetches().get());
+                            .prefetching(liveness.prefetches().get())
+                            .checking(liveness.checks());
             boolean isShardSource =
                     publishers
                             .modelOf(target)

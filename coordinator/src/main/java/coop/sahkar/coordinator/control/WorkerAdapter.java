@@ -105,14 +105,14 @@ final class WorkerAdapter {
      *
      * @throws IllegalArgumentException if the report exceeds a limit
      */
-    static List<HeldShard> heldShards(WorkerReport report) {
-        if (report.getHeldCount() > Limits.MAX_HELD_SHARDS) {
+    static List<HeldShard> heldShards(List<coop.sahkar.proto.v1.HeldShard> shards) {
+        if (shards.size() > Limits.MAX_HELD_SHARDS) {
             throw new IllegalArgumentException(
                     "a report lists %d shards on disk; at most %d are allowed"
-                            .formatted(report.getHeldCount(), Limits.MAX_HELD_SHARDS));
+                            .formatted(shards.size(), Limits.MAX_HELD_SHARDS));
         }
-        List<HeldShard> held = new ArrayList<>(report.getHeldCount());
-        for (coop.sahkar.proto.v1.HeldShard shard : report.getHeldList()) {
+        List<HeldShard> held = new ArrayList<>(shards.size());
+        for (coop.sahkar.proto.v1.HeldShard shard : shards) {
             checkModelId(shard.getModelId());
             held.add(new HeldShard(shard.getModelId(), Wire.fromWire(shard.getSpan())));
         }

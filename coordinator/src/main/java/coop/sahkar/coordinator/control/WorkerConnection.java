@@ -15,6 +15,7 @@ import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.v1.Assignment;
+import coop.sahkar.proto.v1.CheckResult;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.Coordinators;
 import coop.sahkar.proto.v1.DonorTerms;
@@ -113,6 +114,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                 case REPORT -> onReport(message.getReport());
                 case LEAVING -> onLeaving(message.getLeaving());
                 case LATENCIES -> onLatencies(message.getLatencies());
+                case CHECK_RESULT -> onCheckResult(message.getCheckResult());
                 case MESSAGE_NOT_SET ->
                         throw new IllegalArgumentException("a worker sent an empty message");
             }
@@ -300,6 +302,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     private void applyReport(WorkerReport report) {
         List<ShardStatus> shards = WorkerAdapter.shards(report);
+        CheckAdapter.onReport(service.liveness().checks(), workerId, report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
         leases().setPrefetches(workerId, lease, WorkerAdapter.prefetches(report));
         leases().setGpuMemory(workerId, lease, WorkerAdapter.gpuMemory(report));
@@ -323,10 +326,18 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                                 lease,
                                 report.getGeneration(),
                                 shards,
-                                WorkerAdapter.heldShards(report),
+                                WorkerAdapter.heldShards(report.getHeldList()),
                                 service.liveness().clockMillis());
         if (changed) {
             service.requestSend();
+        }
+    }
+
+    private synchronized void onCheckResult(CheckResult result) {
+        if (phase == Phase.ADMITTED) {
+            service.liveness()
+                    .checks()
+                    .onResult(workerId, result.getId(), CheckAdapter.result(result));
         }
     }
 

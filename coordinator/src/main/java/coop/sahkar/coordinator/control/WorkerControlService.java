@@ -139,6 +139,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         this.sender = time.newScheduler("sahkar-assignments");
         log.onChange(this::requestSend);
         liveness.prefetches().onChange(this::requestSend);
+        liveness.checks().onChange(this::requestSend);
 
         var _ =
                 sender.scheduleWithFixedDelay(
@@ -203,7 +204,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                         ? WorkerRemoval.unassign(log, id)
                                 .or(() -> log.propose(new ForgetWorker(id)))
                         : Optional.empty();
-        if (revoke && refusal.isEmpty() && PeerGate.caller().isPresent()) {
+        // An excluded machine stays with its account, whose other machines inherit the exclusion.
+        if (revoke
+                && refusal.isEmpty()
+                && PeerGate.caller().isPresent()
+                && liveness.standings(log.state()).refusal(id).isEmpty()) {
             return log.propose(Objects.requireNonNull(revocation).apply(id));
         }
         return refusal;
@@ -237,9 +242,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                         ? announced.withoutName()
                         : announced;
         try {
-            Exclusion exclusion = log.state().members().excluded().get(worker.id());
-            if (exclusion != null) {
-                connection.refuse(exclusionProblem(exclusion));
+            if (refuseIfExcluded(log.state(), connection)) {
                 return;
             }
             if (connection.refusesRelay() && !acceptWithoutRelay(connection, worker)) {
@@ -455,15 +458,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                                 (id, model) ->
                                         sources.of(
                                                 model, origins.getOrDefault(id, PeerOrigin.LOCAL)))
-                        .prefetching(liveness.prefetches().get());
+                        .prefetching(liveness.prefetches().get())
+                        .checking(liveness.checks());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
-            Exclusion exclusion = state.members().excluded().get(id);
-            if (exclusion != null) {
-                connection.refuse(exclusionProblem(exclusion));
-                continue;
-            }
-            if (connection.enforceRevocations(revoked)) {
+            if (refuseIfExcluded(state, connection) || connection.enforceRevocations(revoked)) {
                 continue;
             }
             Assignment assignment =
@@ -521,11 +520,22 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 0);
     }
 
-    private static Problem exclusionProblem(Exclusion exclusion) {
-        return Problem.of(
-                Problem.Kind.UNAUTHORIZED,
-                "this pool has excluded %s: %s. Once that is fixed, an operator can readmit it with 'sahkar workers readmit %s'"
-                        .formatted(exclusion.workerId(), exclusion.reason(), exclusion.workerId()));
+    /** A quarantined worker stays connected for its checks. */
+    private boolean refuseIfExcluded(PoolState state, WorkerConnection connection) {
+        String id = connection.workerId();
+        Optional<Exclusion> refusal = liveness.standings(state).refusal(id);
+        refusal.ifPresent(exclusion ->
+                connection.refuse(
+                        Problem.of(
+                                Problem.Kind.UNAUTHORIZED,
+                                "this pool has excluded %s%s: %s. Once that is fixed, an operator can readmit it with 'sahkar workers readmit %1$s'"
+                                        .formatted(
+                                                exclusion.workerId(),
+                                                exclusion.workerId().equals(id)
+                                                        ? ""
+                                                        : ", another machine of this account",
+                                                exclusion.reason()))));
+        return refusal.isPresent();
     }
 
     /** Returns the current latency measurement round. Confined to the sender thread. */

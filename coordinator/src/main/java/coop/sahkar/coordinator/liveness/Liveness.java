@@ -3,8 +3,12 @@ package coop.sahkar.coordinator.liveness;
 import coop.sahkar.coordinator.liveness.LeaseTable.Absence;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Capability;
+import java.util.Collection;
 import java.util.List;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeSet;
@@ -20,6 +24,8 @@ public final class Liveness {
     private final LeaseTable leases;
     private final LongSupplier clockMillis;
     private final PlannedPrefetches prefetches = new PlannedPrefetches();
+    private final CheckBoard checks = new CheckBoard();
+    private volatile WorkerStandings standings = new WorkerStandings(PoolState.EMPTY);
 
     /**
      * Creates a view of the given leases.
@@ -94,6 +100,64 @@ public final class Liveness {
 
     public PlannedPrefetches prefetches() {
         return prefetches;
+    }
+
+    public CheckBoard checks() {
+        return checks;
+    }
+
+    /**
+     * Returns the workers' standings, which are computed again only when accounts or members
+     * change.
+     */
+    public WorkerStandings standings(PoolState state) {
+        WorkerStandings current = standings;
+        if (!current.holdFor(state)) {
+            current = new WorkerStandings(state);
+            standings = current;
+        }
+        return current;
+    }
+
+    /**
+     * True if a worker gets no layers before it has passed a check. One that has layers has passed.
+     */
+    public boolean isOnProbation(PoolState state, WorkerPresence worker) {
+        String id = worker.workerId();
+        return state.auditsWorkers()
+                && worker.traits().has(Capability.LAYER_CHECKS)
+                && state.placement().of(id).isEmpty()
+                && !checks.findings(id).cleared()
+                && standings(state).needsFirstCheck(id);
+    }
+
+    /**
+     * True if requests should avoid a shard: a witness disagrees with its worker, or none has seen
+     * this stranger's layers.
+     */
+    public boolean isDoubtful(PoolState state, String workerId, ShardKey shard) {
+        CheckBoard.Findings findings = checks.findings(workerId);
+        return findings.doubted()
+                || (findings.cleared()
+                        && standings(state).isStranger(workerId)
+                        && findings.checked().stream()
+                                .noneMatch(layers ->
+                                        layers.modelId().equals(shard.modelId())
+                                                && layers.span().overlaps(shard.span())));
+    }
+
+    /**
+     * Returns the ids of those of the workers that must get no layers: the excluded ones, and those
+     * on probation.
+     */
+    public Set<String> barred(PoolState state, Collection<WorkerPresence> workers) {
+        return workers.stream()
+                .filter(worker ->
+                        state.members().excluded().containsKey(worker.workerId())
+                                || standings(state).refusal(worker.workerId()).isPresent()
+                                || isOnProbation(state, worker))
+                .map(WorkerPresence::workerId)
+                .collect(Collectors.toSet());
     }
 
     /** Returns the current time on the lease clock. */

@@ -79,6 +79,10 @@ final class AbsenceGrace {
                 .values()
                 .removeIf(gone ->
                         now - gone.atMillis() >= Math.max(MAX_MILLIS, gone.pauseMillis())
+                                || snapshot.state()
+                                        .members()
+                                        .excluded()
+                                        .containsKey(gone.worker().id())
                                 || !snapshot.state().workers().containsKey(gone.worker().id()));
         if (departures.isEmpty()) {
             waitingSince.clear();

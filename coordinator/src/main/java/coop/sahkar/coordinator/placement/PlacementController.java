@@ -75,12 +75,30 @@ public final class PlacementController {
 
     /** Returns the commands to propose now, in order; usually none. */
     public List<Command> decide(PlacementSnapshot snapshot) {
+        return decide(snapshot, Set.of());
+    }
+
+    /**
+     * The same for a pool with workers that must get no layers.
+     *
+     * @param barred their ids; they lend no memory, but others may download from their disks
+     */
+    public List<Command> decide(PlacementSnapshot snapshot, Set<String> barred) {
         List<WorkerPresence> workers = List.copyOf(snapshot.presence().values());
         history.observe(snapshot, workers);
         observeGone(snapshot, workers);
+        PlanInput all = speeds.apply(viewBuilder.build(snapshot, workers, history), snapshot);
         PlanInput view =
                 absences.apply(
-                        speeds.apply(viewBuilder.build(snapshot, workers, history), snapshot),
+                        barred.isEmpty()
+                                ? all
+                                : all.withWorkers(
+                                        all.workers().stream()
+                                                .map(worker ->
+                                                        barred.contains(worker.id())
+                                                                ? worker.lendingNothing()
+                                                                : worker)
+                                                .toList()),
                         snapshot);
         lastInput = view.withDistances(snapshot.distances());
         List<Command> proposals = new ArrayList<>();

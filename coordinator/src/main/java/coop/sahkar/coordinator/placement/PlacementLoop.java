@@ -136,7 +136,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             time.unixMillis(),
                             liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS),
                             liveness::resumesAtMillis);
-            var proposals = controller.decide(snapshot);
+            var proposals = controller.decide(snapshot, liveness.barred(state, presence.values()));
             lastInput = controller.lastInput();
             shortContexts = controller.shortContexts();
             shortfalls = controller.shortfalls();

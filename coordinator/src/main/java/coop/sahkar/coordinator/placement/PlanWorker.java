@@ -83,6 +83,22 @@ public record PlanWorker(
         return with(serving, List.of(), onDisk, gpus, traits);
     }
 
+    /** Returns a copy that has only its disk. It counts as reporting, so that it keeps no shard. */
+    PlanWorker lendingNothing() {
+        return new PlanWorker(
+                id,
+                0,
+                bytesPerSecond,
+                release,
+                List.of(),
+                List.of(),
+                true,
+                onDisk,
+                diskBytes,
+                GpuMemory.NONE,
+                traits);
+    }
+
     /** Returns a copy whose speeds are divided by this factor. */
     PlanWorker slowedBy(double factor) {
         return new PlanWorker(

@@ -69,6 +69,34 @@ final class NotReadyReasons {
         return MarkedText.join(" ", reasons.subList(0, Math.min(MAX_REASONS, reasons.size())));
     }
 
+    /**
+     * Names the workers that are quarantined for this model's layers; each sentence ends with a
+     * space.
+     */
+    static MarkedText quarantines(PoolState state, ModelRecord model) {
+        return MarkedText.join(
+                "",
+                state.members().excluded().values().stream()
+                        .filter(exclusion ->
+                                exclusion.isQuarantine()
+                                        && state.workers().containsKey(exclusion.workerId())
+                                        && exclusion
+                                                .reason()
+                                                .endsWith(" of " + model.manifest().name()))
+                        .limit(MAX_REASONS)
+                        .map(exclusion ->
+                                MarkedText.format(
+                                        "Worker %s is quarantined%s. ",
+                                        MarkedText.worker(exclusion.workerId()),
+                                        MarkedText.from(
+                                                exclusion.workerId(),
+                                                exclusion
+                                                        .reason()
+                                                        .substring(exclusion.reason().indexOf(' ')),
+                                                " for wrong results")))
+                        .toList());
+    }
+
     private static MarkedText describeShard(String workerId, ShardStatus shard) {
         MarkedText worker = MarkedText.worker(workerId);
         String layers = Coverage.describe(List.of(shard.span()));

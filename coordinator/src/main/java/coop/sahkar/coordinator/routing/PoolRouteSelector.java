@@ -120,7 +120,7 @@ public final class PoolRouteSelector implements RouteSelector {
     }
 
     /**
-     * Finds the cheapest route, through leaving workers only if it must.
+     * Finds the cheapest route, through doubtful or leaving workers only if it must.
      *
      * @param resumed whether the session has run before, so that departing stages may have it
      *     cached
@@ -144,9 +144,20 @@ public final class PoolRouteSelector implements RouteSelector {
                                 terms.positions(),
                                 usable -> Router.route(blocks, usable, terms, linkCosts));
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, needs.holders());
+        List<StageOffer> proven =
+                staying.stream()
+                        .filter(offer ->
+                                !liveness.isDoubtful(
+                                        needs.state(),
+                                        offer.workerId(),
+                                        new ShardKey(needs.model().id(), offer.span())))
+                        .toList();
         Optional<Router.Route> cached =
-                resumed ? affinity.routeWithDeparting(staying, search) : Optional.empty();
-        return cached.or(() -> search.apply(staying)).or(() -> search.apply(offers));
+                resumed ? affinity.routeWithDeparting(proven, search) : Optional.empty();
+        return cached.or(() ->
+                        proven.size() < staying.size() ? search.apply(proven) : Optional.empty())
+                .or(() -> search.apply(staying))
+                .or(() -> search.apply(offers));
     }
 
     private List<StageOffer> candidates(RouteRequirements needs, RouteQuery request, Phase phase) {

@@ -53,7 +53,12 @@ public record Readiness(boolean ready, int holders, List<Span> missing, MarkedTe
                 shortfall.isEmpty()
                         ? NotReadyReasons.explain(state, model, presence.values(), missing)
                         : MarkedText.of(shortfall);
-        return new Readiness(false, 0, missing, MarkedText.format("%s %s", summary, reason));
+        return new Readiness(
+                false,
+                0,
+                missing,
+                MarkedText.format(
+                        "%s %s%s", summary, NotReadyReasons.quarantines(state, model), reason));
     }
 
     private static int minReplicas(int blocks, List<StageOffer> offers) {

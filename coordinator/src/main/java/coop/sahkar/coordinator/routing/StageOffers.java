@@ -46,7 +46,9 @@ final class StageOffers {
             ShardStatus.Phase phase) {
         List<StageOffer> offers = new ArrayList<>();
         for (WorkerPresence status : presence.values()) {
-            if (status.reach() == Reach.TESTING || status.reach() == Reach.UNREACHABLE) {
+            if (status.reach() == Reach.TESTING
+                    || status.reach() == Reach.UNREACHABLE
+                    || state.members().excluded().containsKey(status.workerId())) {
                 continue;
             }
             WorkerRecord worker = state.workers().get(status.workerId());

@@ -81,6 +81,11 @@ public record PoolState(
         return governance.hasRecord() && assembly.rules().membersDecide();
     }
 
+    /** Whether the leader audits workers. */
+    public boolean auditsWorkers() {
+        return policy.auditIntervalMillis() > 0 && cluster.level() >= FeatureLevel.AUDITS;
+    }
+
     /** Returns all configurable settings with their current values. */
     public PolicySettings settings() {
         return new PolicySettings(policy, accounts.access(), assembly.rules());

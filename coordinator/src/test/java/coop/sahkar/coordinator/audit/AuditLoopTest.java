@@ -18,7 +18,7 @@ class AuditLoopTest {
                 AuditLoop loop =
                         new AuditLoop(pool.log, liveness(pool, time), time::unixMillis, time)) {
             setInterval(pool, Duration.ofHours(1));
-            loop.start(pool);
+            loop.start(pool, _ -> {});
             time.advance(Duration.ofSeconds(1));
             assertThat(pool.probes).isZero();
 

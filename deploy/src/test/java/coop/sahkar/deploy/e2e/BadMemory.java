@@ -10,7 +10,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Map;
-import java.util.Random;
 import java.util.TreeMap;
 
 /**
@@ -26,22 +25,17 @@ final class BadMemory {
 
     private static final int WINDOW_BYTES = 1 << 20;
 
-    /** Size of a Q8_0 block: its scale, which is left intact, and 32 values. */
-    private static final int BLOCK_BYTES = 34;
-
-    private static final int SCALE_BYTES = 2;
-
     private BadMemory() {}
 
     /**
-     * Corrupts one matrix in each layer that the worker holds.
+     * Sets to zero the matrices through which a layer adds its result, so that it is skipped.
      *
      * @param model the model that the worker serves, in Q8_0
-     * @return the number of corrupted matrices
+     * @return the number of matrices that were found
      */
-    static int corrupt(long pid, Path model) throws IOException {
+    static int skipLayer(long pid, Path model, int layer) throws IOException {
         Path process = Path.of("/proc", Long.toString(pid));
-        Map<Long, byte[]> matrices = matricesByFirstBytes(model);
+        Map<Long, byte[]> matrices = matricesByFirstBytes(model, layer);
         int corrupted = 0;
         try (RandomAccessFile memory =
                 new RandomAccessFile(process.resolve("mem").toFile(), "rw")) {
@@ -49,7 +43,7 @@ final class BadMemory {
                 if (line.contains(" rw-p ")) {
                     for (Map.Entry<Long, byte[]> matrix : find(memory, line, matrices).entrySet()) {
                         memory.seek(matrix.getKey());
-                        memory.write(scramble(matrix.getValue()));
+                        memory.write(new byte[matrix.getValue().length]);
                         corrupted++;
                     }
                 }
@@ -58,11 +52,13 @@ final class BadMemory {
         return corrupted;
     }
 
-    private static Map<Long, byte[]> matricesByFirstBytes(Path model) throws IOException {
+    private static Map<Long, byte[]> matricesByFirstBytes(Path model, int layer)
+            throws IOException {
         Map<Long, byte[]> matrices = new TreeMap<>();
         try (GgufFile file = GgufFile.open(model)) {
             for (GgufTensor tensor : file.tensors()) {
-                if (tensor.name().endsWith("ffn_down.weight")) {
+                if (tensor.name()
+                        .matches("blk\\." + layer + "\\.(ffn_down|attn_output)\\.weight")) {
                     byte[] weights = file.data(tensor).toArray(ValueLayout.JAVA_BYTE);
                     matrices.put(ByteBuffer.wrap(weights).getLong(), weights);
                 }
@@ -107,17 +103,5 @@ final class BadMemory {
         } catch (IOException unreadable) {
             return new byte[0];
         }
-    }
-
-    /** The noise depends only on the weights, so the worker's output is the same in every run. */
-    private static byte[] scramble(byte[] original) {
-        byte[] weights = original.clone();
-        byte[] noise = new byte[BLOCK_BYTES - SCALE_BYTES];
-        Random random = new Random(Arrays.hashCode(original));
-        for (int block = 0; block + BLOCK_BYTES <= weights.length; block += BLOCK_BYTES) {
-            random.nextBytes(noise);
-            System.arraycopy(noise, 0, weights, block + SCALE_BYTES, noise.length);
-        }
-        return weights;
     }
 }

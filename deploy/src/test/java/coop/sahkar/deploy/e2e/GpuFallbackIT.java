@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** One card has a CUDA backend that aborts in its first graph, and a Vulkan backend. */
 @SystemStage
@@ -72,6 +74,32 @@ class GpuFallbackIT {
                             "libggml-cuda.so is not used: its driver just crashed",
                             "(Vulkan0): lending",
                             "Serving ");
+        }
+    }
+
+    /** The stand-in computes nothing, and its results read back as zeros, noise or NaN. */
+    @ParameterizedTest
+    @CsvSource({
+        "WRONG_VALUES, NONE, a difference of",
+        "NAN_IN_LAYERS, WRONG_VALUES, NaN or infinite values"
+    })
+    void backendsThatComputeWrongValuesServeNoRequest(Fault cuda, Fault vulkan, String finding)
+            throws Exception {
+        install(Backend.CUDA, cuda);
+        install(Backend.VULKAN, vulkan);
+        try (TestPool pool = TestPool.start(scratch)) {
+            Node worker = startWorker(pool);
+            pool.publish(Distribution.bundledModel(), 1);
+            assertThat(pool.client().complete(Questions.steady(pool.model())).text())
+                    .isEqualTo(Questions.steadyText(scratch));
+            assertThat(worker.output().substring(0, worker.output().indexOf("Serving ")))
+                    .containsSubsequence(
+                            "(CUDA0): lending",
+                            "libggml-cuda.so is not used: a self-test against the CPU found "
+                                    + finding,
+                            "Update the GPU's driver",
+                            "(Vulkan0): lending",
+                            "libggml-vulkan.so is not used: a self-test against the CPU found a difference of");
         }
     }
 

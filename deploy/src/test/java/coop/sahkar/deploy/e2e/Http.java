@@ -62,6 +62,12 @@ final class Http {
         return client.send(request, HttpResponse.BodyHandlers.ofString());
     }
 
+    HttpResponse<String> delete(String path) throws IOException, InterruptedException {
+        HttpRequest request =
+                HttpRequest.newBuilder(request(path, ""), (_, _) -> true).DELETE().build();
+        return client.send(request, HttpResponse.BodyHandlers.ofString());
+    }
+
     private HttpRequest request(String path, String body) {
         HttpRequest.Builder request =
                 HttpRequest.newBuilder(URI.create("http://" + address + path));

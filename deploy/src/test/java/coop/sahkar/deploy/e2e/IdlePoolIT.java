@@ -86,7 +86,7 @@ class IdlePoolIT {
                         WORKERS)) {
             pool.awaitSpares();
             pool.run("policy", "set", "pool.audit_interval_millis=1000");
-            await("the trials of the new workers").until(() -> trials(pool) >= 2 * WORKERS);
+            await("the trials of the new workers").until(() -> trials(pool) >= pool.chain().size());
             pool.run(
                     "policy",
                     "set",

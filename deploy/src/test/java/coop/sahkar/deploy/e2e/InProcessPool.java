@@ -156,12 +156,18 @@ final class InProcessPool extends Pool {
     /** Starts the pool's workers, and waits until they are present. */
     void startWorkers(int count, List<HiddenCodec> codecs) throws WorkerException {
         for (int i = 1; i <= count; i++) {
-            workers.add(startWorker("worker-" + i, codecs));
+            workers.add(startWorker("worker-" + i, codecs, WorkerListener.NONE));
         }
         awaitPresent(count);
     }
 
-    private WorkerNode startWorker(String id, List<HiddenCodec> codecs) throws WorkerException {
+    /** Starts one more worker, and does not wait. */
+    void startWorker(String id, WorkerListener listener) throws WorkerException {
+        workers.add(startWorker(id, RingOptions.FAST_LINK_CODECS, listener));
+    }
+
+    private WorkerNode startWorker(String id, List<HiddenCodec> codecs, WorkerListener listener)
+            throws WorkerException {
         Path data = scratch().resolve(id).resolve("worker");
         WorkerOptions options =
                 workerOptions
@@ -174,7 +180,7 @@ final class InProcessPool extends Pool {
                         .memoryBytes(workerMemoryBytes)
                         .decodeBytesPerSecond(WORKER_SPEED)
                         .build();
-        return WorkerNode.start(options, WorkerListener.NONE, time);
+        return WorkerNode.start(options, listener, time);
     }
 
     /** The clock of all nodes. */

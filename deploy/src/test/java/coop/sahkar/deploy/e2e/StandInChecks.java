@@ -39,6 +39,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import org.assertj.core.api.SoftAssertions;
 
 /** The checks of {@link StandInGpuIT}, for a JVM of their own. They print their figures. */
@@ -179,7 +180,8 @@ final class StandInChecks {
                         worker.loader.loadEncoder(
                                 path,
                                 ModelSizes.of(file).footprint(),
-                                new StageOptions(1, 512, 1, 512, KvType.F16))) {
+                                new StageOptions(1, 512, 1, 512, KvType.F16),
+                                _ -> Optional.empty())) {
             assertThat(gpu.get(Field.ALLOCATED)).isBetween(MIB, worker.plannedBytes());
         }
     }

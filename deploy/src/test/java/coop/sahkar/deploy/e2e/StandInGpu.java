@@ -43,7 +43,9 @@ record StandInGpu(Path release, Backend backend) {
         NONE,
         ABORT_IN_GRAPH,
         FAIL_IN_GRAPH,
-        FAIL_TO_START
+        FAIL_TO_START,
+        WRONG_VALUES,
+        NAN_IN_LAYERS
     }
 
     /** The settings and counters, in the order of the struct {@code stand_in}. */

@@ -21,6 +21,8 @@ public final class Problems {
         CONNECTION,
         SHARD,
         GPU,
+        /** The pool has found wrong results. */
+        QUARANTINE,
         CONTROLS,
         SENSORS,
         /** The machine cannot be kept awake. */

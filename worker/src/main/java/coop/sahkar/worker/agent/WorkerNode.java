@@ -10,6 +10,7 @@ import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.TensorService;
 import coop.sahkar.model.store.disk.TensorStore;
 import coop.sahkar.model.store.piece.FetchPolicy;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
@@ -19,8 +20,10 @@ import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
+import coop.sahkar.proto.v1.CheckRecord;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.HeldShard;
+import coop.sahkar.proto.v1.LayerChecks;
 import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.RendezvousCall;
@@ -28,6 +31,7 @@ import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerLeaving;
+import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.PoolTime;
@@ -131,6 +135,7 @@ public final class WorkerNode implements AutoCloseable {
     private final Ring ring;
     private final WorkerDrain drain;
     private volatile boolean suspended;
+    private volatile CheckRecord checkRecord = CheckRecord.getDefaultInstance();
     private volatile long stopsInSeconds;
     private volatile DonorTerms terms = DonorTerms.getDefaultInstance();
     private volatile PoolNotice notice = PoolNotice.getDefaultInstance();
@@ -297,7 +302,12 @@ public final class WorkerNode implements AutoCloseable {
             case ENCODERS -> LlamaEncoder.isSupportedBy(library);
             case V09_MODELS -> library.isAtLeast(LlamaRelease.V0_9);
             case IMAGE_ENCODER -> LlamaProjector.unavailableReason(library).isEmpty();
-            case SEVERAL_STAGES, EXTENDED_SAMPLING, GROWING_RESERVATIONS, LAZY_TABLES, PREFETCH ->
+            case SEVERAL_STAGES,
+                    EXTENDED_SAMPLING,
+                    GROWING_RESERVATIONS,
+                    LAZY_TABLES,
+                    PREFETCH,
+                    LAYER_CHECKS ->
                     true;
         };
     }
@@ -491,18 +501,25 @@ public final class WorkerNode implements AutoCloseable {
                         .setCardBytes(gpus.lentBytes())
                         .setCardBytesPerSecond(gpuBytesPerSecond)
                         .setTerms(terms)
+                        .setSelfTestFailure(host.selfTestFailure())
+                        .setCheckRecord(checkRecord)
                         .setHandoverSeconds(handoverSeconds())
                         .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
         host.prefetches().forEach(shard -> report.addPrefetches(shard.toReport()));
-        store.shards().stream()
+        return report.addAllHeld(toWire(store.shards()))
+                .addAllCheckFiles(toWire(store.checkShards()));
+    }
+
+    private static List<HeldShard> toWire(List<ShardKey> shards) {
+        return shards.stream()
                 .limit(Limits.MAX_HELD_SHARDS)
                 .map(held ->
                         HeldShard.newBuilder()
                                 .setModelId(held.modelId())
-                                .setSpan(Wire.toWire(held.span())))
-                .forEach(report::addHeld);
-        return report;
+                                .setSpan(Wire.toWire(held.span()))
+                                .build())
+                .toList();
     }
 
     private void onShardsChanged() {
@@ -511,6 +528,24 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     private final class ControlHandler implements ControlEvents {
+        private String quarantine = "";
+
+        /** Follows only the leader, since another coordinator may lag behind. */
+        private void onChecks(String coordinator, LayerChecks checks) {
+            if (!checks.getQuarantine().equals(quarantine)) {
+                quarantine = checks.getQuarantine();
+                listener.onQuarantine(quarantine);
+            }
+            checkRecord = checks.getRecord();
+            host.quarantine(quarantine);
+            host.check(
+                    checks.getTasksList(),
+                    result ->
+                            links.send(
+                                    coordinator,
+                                    WorkerMessage.newBuilder().setCheckResult(result).build()));
+        }
+
         @Override
         public void onRelayToken(String coordinator, ByteString relayToken) {
             relays.onAdmitted(coordinator, relayToken);
@@ -551,6 +586,9 @@ public final class WorkerNode implements AutoCloseable {
                 host.verify(assignment.getRepublishedAtMillisMap());
                 host.assign(desired);
                 host.prefetch(coordinator, AssignmentAdapter.prefetches(assignment));
+                if (assignment.hasChecks()) {
+                    onChecks(coordinator, assignment.getChecks());
+                }
             } catch (IllegalArgumentException e) {
                 LOG.warn("{} sent an invalid assignment: {}", coordinator, e.getMessage());
             }

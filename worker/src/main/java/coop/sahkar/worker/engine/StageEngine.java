@@ -144,6 +144,14 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         return meter.isBusy(time.nanoTime());
     }
 
+    /**
+     * Keeps a batch that waits for the machine's compute threads from counting as hung, for this
+     * long.
+     */
+    public void excuseDelay(Duration delay) {
+        meter.excuseUntil(time.nanoTime() + delay.toNanos());
+    }
+
     public EngineState state() {
         return state;
     }

@@ -126,6 +126,11 @@ final class AbiB4916 extends LlamaAbi {
     }
 
     @Override
+    void mapWeights(Struct params) {
+        params.set("use_mmap", true);
+    }
+
+    @Override
     void setContextParams(Struct params, ContextConfig config) {
         // Only recurrent models, which are rejected, are limited to n_seq_max sequences. For other
         // models it is the number of logit rows cleared before each batch, which costs half a

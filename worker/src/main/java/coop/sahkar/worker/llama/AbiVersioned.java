@@ -15,8 +15,9 @@ import java.lang.invoke.MethodHandle;
  * structs.
  */
 final class AbiVersioned extends LlamaAbi {
-    /** A value of {@code enum llama_load_mode}. */
+    // enum llama_load_mode
     private static final int LOAD_MODE_READ = 0;
+    private static final int LOAD_MODE_MMAP = 1;
 
     /** A value of {@code enum llama_lazy_mode}. */
     private static final int LAZY_MODE_ON = 2;
@@ -124,6 +125,11 @@ final class AbiVersioned extends LlamaAbi {
             }
             params.set("devices", devices).set("tensor_split", split);
         }
+    }
+
+    @Override
+    void mapWeights(Struct params) {
+        params.set("load_mode", LOAD_MODE_MMAP).set("use_extra_bufts", false);
     }
 
     long maxDevices() {

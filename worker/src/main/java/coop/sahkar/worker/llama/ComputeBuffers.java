@@ -46,7 +46,8 @@ public final class ComputeBuffers {
                         bytes.merge(size.group(1), mebibytes << 20, Long::sum);
                     }
                 });
-        try (LlamaModel model = LlamaModel.load(library, file, placement, mtp, true)) {
+        try (LlamaModel model =
+                LlamaModel.load(library, file, placement, mtp, LlamaModel.Weights.NONE)) {
             contexts.openAndClose(model);
         } finally {
             library.log().endDiversion();

@@ -17,6 +17,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -42,6 +44,8 @@ public final class GpuCrashRestart {
     private static final int LAST_FD = -1;
     private static final int CLOSE_RANGE_CLOEXEC = 4;
 
+    private static volatile @Nullable GpuCrashRestart installed;
+
     private final MethodHandle closeRange;
     private final MethodHandle exec;
     private final MemorySegment program;
@@ -61,6 +65,12 @@ public final class GpuCrashRestart {
     /** True if this process was restarted after a crash of this backend. */
     public static boolean hasCrashed(GpuBackend backend) {
         return FAILED.equals(System.getProperty(PROPERTY_PREFIX + backend.name()));
+    }
+
+    /** Restarts the process without the current backend; returns only if that is impossible. */
+    public static void restartIfInstalled(String reason) {
+        Optional.ofNullable(installed)
+                .ifPresent(handler -> handler.restart("GPU rejected: " + reason));
     }
 
     /**
@@ -86,6 +96,7 @@ public final class GpuCrashRestart {
             GpuCrashRestart restart = new GpuCrashRestart(system, path, command, arena);
             restart.hook(symbols, "ggml_set_abort_callback", "onAbort", arena, MemorySegment.class);
             restart.hook(symbols, SET_TERMINATE, "onTerminate", arena);
+            installed = restart;
         } catch (IOException e) {
             LOG.debug(
                     "Cannot install the crash handler; a GPU driver failure will end this process: {}",
@@ -128,19 +139,19 @@ public final class GpuCrashRestart {
     /** Called by ggml, on any thread, before it aborts the process. */
     @SuppressWarnings("unused")
     private void onAbort(MemorySegment message) {
-        restart(message.reinterpret(Long.MAX_VALUE).getString(0));
+        restart("llama.cpp crashed: " + message.reinterpret(Long.MAX_VALUE).getString(0));
     }
 
     /** Called by the C++ runtime for an uncaught exception. */
     @SuppressWarnings("unused")
     private void onTerminate() {
-        restart("uncaught C++ exception");
+        restart("llama.cpp crashed: uncaught C++ exception");
     }
 
     /** Returns only if the system call fails. */
     private void restart(String reason) {
         try {
-            LOG.error("llama.cpp crashed: {}; restarting without this GPU backend", reason);
+            LOG.error("{}; restarting without this GPU backend", reason);
             int closeResult =
                     (int) closeRange.invokeExact(FIRST_NON_STDIO_FD, LAST_FD, CLOSE_RANGE_CLOEXEC);
             int result =

@@ -34,6 +34,7 @@ final class HiddenStateTap {
     private final HiddenStateInjector injector;
     private final @Nullable StreamRows streamRows;
     private final TensorName streamWeights;
+    private @Nullable LayerTap layers;
     private boolean streamsRead;
     private long expectedBytes;
     private boolean armed;
@@ -120,6 +121,10 @@ final class HiddenStateTap {
         failure = null;
     }
 
+    void observe(LayerTap tap) {
+        layers = tap;
+    }
+
     /** True if the last batch's hidden states were captured. */
     boolean captured() {
         return captured;
@@ -147,6 +152,12 @@ final class HiddenStateTap {
                     injector.inject(tensor);
                 }
                 return true;
+            }
+            if (layers != null && layers.matches(tensor + nameOffset)) {
+                if (isQuery) {
+                    return true;
+                }
+                layers.capture(tensor);
             }
             if (!armed || !(streamsRead ? streamWeights : target).matchesAt(tensor + nameOffset)) {
                 return !isQuery;

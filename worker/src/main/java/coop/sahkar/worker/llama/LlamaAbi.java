@@ -127,15 +127,17 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
      * @return the model, or NULL on failure; llama.cpp's log then has the reason
      */
     final MemorySegment loadModel(
-            String path, WeightPlacement placement, boolean mtp, boolean noAlloc) {
+            String path, WeightPlacement placement, boolean mtp, LlamaModel.Weights weights) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
             setModelParams(params, placement, arena);
             if (mtp) {
                 params.set("load_mtp", true);
             }
-            if (noAlloc) {
-                params.set("no_alloc", true);
+            switch (weights) {
+                case READ -> {}
+                case MAPPED -> mapWeights(params);
+                case NONE -> params.set("no_alloc", true);
             }
             return (MemorySegment)
                     loadModel.invokeExact(Symbols.path(arena, path), params.memory());
@@ -202,6 +204,9 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     void setModelParams(Struct params, WeightPlacement placement, Arena arena) {
         params.set("n_gpu_layers", placement.gpuLayers());
     }
+
+    /** Makes a load map the file, and repack no weights if the release can leave that out. */
+    abstract void mapWeights(Struct params);
 
     /** True if a context that outputs hidden states neither computes nor stores logits. */
     boolean omitsOutputHead() {

@@ -44,6 +44,20 @@ public final class LlamaModel implements AutoCloseable {
     private int openStages;
     private volatile @Nullable ComputeThreads threads;
 
+    /** How the weights get into memory. */
+    enum Weights {
+        READ,
+        MAPPED,
+        /** The model serves only {@link ComputeBuffers}. */
+        NONE
+    }
+
+    /** Work with a model that may fail. */
+    @FunctionalInterface
+    interface Use<T> {
+        T run() throws StageException;
+    }
+
     private LlamaModel(
             LlamaLibrary library,
             Path file,
@@ -90,16 +104,20 @@ public final class LlamaModel implements AutoCloseable {
     public static LlamaModel load(
             LlamaLibrary library, Path file, WeightPlacement placement, boolean mtp)
             throws StageException {
-        return load(library, file, placement, mtp, false);
+        return load(library, file, placement, mtp, Weights.READ);
     }
 
-    /** With {@code noAlloc}, the model has no weights and serves only {@link ComputeBuffers}. */
+    /** Maps a shard for the CPU. It computes more slowly, but its weights take only page cache. */
+    public static LlamaModel map(LlamaLibrary library, Path file) throws StageException {
+        return load(library, file, WeightPlacement.CPU, false, Weights.MAPPED);
+    }
+
     static LlamaModel load(
             LlamaLibrary library,
             Path file,
             WeightPlacement placement,
             boolean mtp,
-            boolean noAlloc)
+            Weights weights)
             throws StageException {
         checkFile(file);
         if (placement.shares().stream().anyMatch(share -> share.card().isMetal())) {
@@ -116,7 +134,7 @@ public final class LlamaModel implements AutoCloseable {
             raw =
                     library.abi()
                             .loadModel(
-                                    file.toAbsolutePath().toString(), placement, loadMtp, noAlloc);
+                                    file.toAbsolutePath().toString(), placement, loadMtp, weights);
             if (raw.address() == 0) {
                 throw loadFailure(file, library.log().errors());
             }
@@ -197,6 +215,11 @@ public final class LlamaModel implements AutoCloseable {
 
     String architectureId() {
         return metadata("general.architecture").orElse("");
+    }
+
+    /** llama.cpp's name for a layer's output tensor, without the layer's number. */
+    String exitTensor() {
+        return metadata("sahkar.exit").orElse(Architecture.DEFAULT_EXIT_TENSOR);
     }
 
     /** See {@link Architecture#needsSeparateCaches}. */
@@ -376,6 +399,14 @@ public final class LlamaModel implements AutoCloseable {
 
     synchronized void onContextClosed() {
         openStages--;
+    }
+
+    /** Runs work on a thread that does not own the model; {@link #close} waits for it. */
+    synchronized <T> T whileOpen(Use<T> work) throws StageException {
+        if (!arena.scope().isAlive()) {
+            throw new StageException("the shard is no longer loaded");
+        }
+        return work.run();
     }
 
     /**

@@ -45,11 +45,6 @@ public final class LlamaStage implements Stage {
      */
     private static final int ALLOCATION_FAILED = -2;
 
-    /** Shard metadata key that names a layer's output tensor, if it differs from the default. */
-    private static final String EXIT_KEY = "sahkar.exit";
-
-    private static final String DEFAULT_EXIT_TENSOR = "l_out";
-
     private final Thread owner = Thread.currentThread();
     private final Arena arena = Arena.ofConfined();
     private final LlamaModel model;
@@ -142,9 +137,15 @@ public final class LlamaStage implements Stage {
         if (tail) {
             return HiddenStateTap.ofNorm(library.contexts(), injector, bytes, arena);
         }
-        String tensor = model.metadata(EXIT_KEY).orElse(DEFAULT_EXIT_TENSOR);
+
         return HiddenStateTap.ofBlock(
-                library.contexts(), tensor, model.blocks() - 1, streamRows, injector, bytes, arena);
+                library.contexts(),
+                model.exitTensor(),
+                model.blocks() - 1,
+                streamRows,
+                injector,
+                bytes,
+                arena);
     }
 
     private RecurrentCheckpoints newCheckpoints(int sequences) {
@@ -256,6 +257,11 @@ public final class LlamaStage implements Stage {
     @Override
     public StageShape shape() {
         return shape;
+    }
+
+    /** Lets a tap read the output of every layer in later batches. */
+    void observe(LayerTap layers) {
+        tap.observe(layers);
     }
 
     /**

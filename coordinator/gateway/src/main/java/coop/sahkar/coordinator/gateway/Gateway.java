@@ -131,7 +131,7 @@ public final class Gateway implements AutoCloseable {
         Gateway gateway = startServer(coordinator, options, tools);
         coordinator.setLoadGauges(gateway::running, gateway::waiting);
         AuditClient probes = new AuditClient(gateway.runner, new SecureRandom());
-        coordinator.audits().start(probes);
+        coordinator.audits().start(probes, gateway.runner::discardCachesOf);
         coordinator.modelFaults().start(probes);
         return gateway;
     }

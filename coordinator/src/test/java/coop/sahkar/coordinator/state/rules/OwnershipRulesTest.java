@@ -5,10 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
@@ -79,6 +81,29 @@ class OwnershipRulesTest {
     void anOlderLogThatNamesANewSettingReplaysWithTheSameRefusal() {
         assertThat(new FakeLog().propose(OPEN_SIGNUP).orElseThrow().message())
                 .isEqualTo("there is no setting 'signup.open'; 'sahkar policy' lists them");
+    }
+
+    @Test
+    void aGuestsMachinesInheritAnExclusionButOnlyAwaitACheckAfterAQuarantine() {
+        for (int worker = 1; worker <= 3; worker++) {
+            issue(worker, worker < 3 ? GUEST : "");
+            assertThat(enrol(worker)).isEmpty();
+        }
+        accept(new RegisterWorker(new WorkerRecord("w1", "h:1", "", "", 1, 1, 1, 1, "", "")));
+        accept(new Command.ExcludeWorker(Exclusion.quarantine("w1", "a test", 5)));
+        WorkerStandings standings = new WorkerStandings(log.state());
+        assertThat(List.of("w1", "w2", "w3"))
+                .noneMatch(id -> standings.refusal(id).isPresent())
+                .filteredOn(standings::needsFirstCheck)
+                .containsExactly("w1", "w2");
+
+        accept(new Command.ExcludeWorker(new Exclusion("w1", "garbled output", 5)));
+        accept(new Command.ForgetWorker("w1"));
+        WorkerStandings restored =
+                new WorkerStandings(PoolBackup.read(PoolBackup.write(log.state(), 1)));
+        assertThat(List.of("w1", "w2", "w3"))
+                .filteredOn(id -> restored.refusal(id).isPresent())
+                .containsExactly("w1", "w2");
     }
 
     private void issue(int number, String owner) {

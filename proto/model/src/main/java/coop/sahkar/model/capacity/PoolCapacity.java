@@ -22,7 +22,10 @@ public final class PoolCapacity {
 
     public PoolCapacity(PoolStatus status) {
         this.models = status.getModelsList();
-        this.online = status.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
+        this.online =
+                status.getWorkersList().stream()
+                        .filter(worker -> worker.getPresent() && !worker.getQuarantined())
+                        .toList();
         this.lentBytes = online.stream().mapToLong(PoolCapacity::lentBytes).sum();
 
         for (WorkerStatus worker : status.getWorkersList()) {

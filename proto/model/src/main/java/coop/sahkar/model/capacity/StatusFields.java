@@ -55,6 +55,9 @@ public final class StatusFields {
         fields.put("present", worker.getPresent());
         fields.put("leaving", worker.getLeaving());
         fields.put("excluded", worker.getExcluded());
+        fields.put("quarantined", worker.getQuarantined());
+        fields.put("on_probation", worker.getOnProbation());
+        fields.put("dispute", worker.getChecks().getDispute());
         fields.put("silent_millis", worker.getSilentMillis());
         fields.put(
                 "reached",
@@ -113,8 +116,9 @@ public final class StatusFields {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("id", model.getModelId());
         fields.put("block_count", model.getBlockCount());
-        fields.put(
-                "missing_blocks", model.getMissingList().stream().map(StatusFields::pair).toList());
+        fields.put("missing_blocks", pairs(model.getMissingList()));
+        fields.put("checked_blocks", pairs(model.getCheckedList()));
+        fields.put("unchecked_blocks", pairs(model.getUncheckedList()));
         fields.put("explanation", model.getExplanation());
         fields.put("fault", model.getFault());
         fields.put(
@@ -165,6 +169,11 @@ public final class StatusFields {
     /** A repair's state in lower case, for example {@code finished}. */
     public static String state(RepairStatus repair) {
         return repair.getStage().name().replace("REPAIR_STAGE_", "").toLowerCase(Locale.ROOT);
+    }
+
+    /** Returns each span as {@code [first, end]}. */
+    public static List<List<Integer>> pairs(List<SpanMessage> spans) {
+        return spans.stream().map(StatusFields::pair).toList();
     }
 
     private static List<Integer> pair(SpanMessage span) {

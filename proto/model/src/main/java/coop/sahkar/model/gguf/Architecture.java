@@ -99,7 +99,7 @@ public enum Architecture {
      */
     WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, LayerKind.ANY);
 
-    static final String DEFAULT_EXIT_TENSOR = "l_out";
+    public static final String DEFAULT_EXIT_TENSOR = "l_out";
 
     /** Some graphs give their last layer's output this name, without a layer number. */
     public static final String MTP_INPUT_TENSOR = "h_nextn";

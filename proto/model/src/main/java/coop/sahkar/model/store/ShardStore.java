@@ -99,10 +99,7 @@ public final class ShardStore {
             Cancellation cancellation)
             throws StoreException, InterruptedException {
         try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
-            Metadata keyValues =
-                    manifest.needsTokenizer(span)
-                            ? fetchKeyValues(manifest, fetcher, cancellation)
-                            : manifest.metadata();
+            Metadata keyValues = keyValuesFor(manifest, span, fetcher, cancellation);
             List<ShardLayout> layouts = new ArrayList<>();
             layouts.add(layout(ShardPlan.of(manifest, span, keyValues, mtp)));
             if (ShardPlan.canHaveMtp(manifest, span)) {
@@ -110,6 +107,25 @@ public final class ShardStore {
             }
             StoredKey key = StoredKey.shard(manifest.id(), span);
             return store.obtainAny(key, layouts, fetcher, progress, cancellation);
+        } catch (GgufException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /**
+     * Obtains a shard {@linkplain StoredKey#forCheck for a check}, in the disk space that is spare.
+     */
+    public StoredFile obtainForCheck(
+            GgufManifest manifest, Span span, List<String> sources, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
+            Metadata keyValues = keyValuesFor(manifest, span, fetcher, cancellation);
+            return store.obtain(
+                    StoredKey.forCheck(manifest.id(), span),
+                    layout(ShardPlan.of(manifest, span, keyValues)),
+                    fetcher,
+                    FetchProgress.NONE,
+                    cancellation);
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
@@ -130,10 +146,7 @@ public final class ShardStore {
             Cancellation cancellation)
             throws StoreException, InterruptedException {
         try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
-            Metadata keyValues =
-                    manifest.needsTokenizer(span)
-                            ? fetchKeyValues(manifest, fetcher, cancellation)
-                            : manifest.metadata();
+            Metadata keyValues = keyValuesFor(manifest, span, fetcher, cancellation);
             ShardLayout layout = layout(ShardPlan.of(manifest, span, keyValues, mtp));
             store.downloadProvisional(
                     StoredKey.shard(manifest.id(), span), layout, fetcher, progress, cancellation);
@@ -189,10 +202,13 @@ public final class ShardStore {
                 piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
     }
 
-    /** Returns all key-value pairs, with the tokenizer's, which are not in the manifest. */
-    private Metadata fetchKeyValues(
-            GgufManifest manifest, PieceFetcher fetcher, Cancellation cancellation)
+    /** Returns a shard's key-value pairs. Those of the tokenizer are not in the manifest. */
+    private Metadata keyValuesFor(
+            GgufManifest manifest, Span span, PieceFetcher fetcher, Cancellation cancellation)
             throws StoreException, GgufException, InterruptedException {
+        if (!manifest.needsTokenizer(span)) {
+            return manifest.metadata();
+        }
         ShardLayout layout = layout(keyValues(manifest));
         StoredKey key = StoredKey.keyValues(manifest.id());
         try (StoredFile stored =

@@ -53,4 +53,11 @@ public interface WorkerListener {
 
     /** The hosted shards have changed. Poll {@code WorkerNode.shards} for fetch progress. */
     default void onShardsChanged(List<ShardStatus> shards) {}
+
+    /**
+     * The pool has quarantined the worker, or has ended that.
+     *
+     * @param reason empty once the quarantine has ended
+     */
+    default void onQuarantine(String reason) {}
 }

@@ -59,16 +59,23 @@ public final class AssignmentAdapter {
         List<DesiredShard> shards =
                 wire.getPrefetches().getShardsList().stream()
                         .limit(Limits.MAX_ASSIGNED_SHARDS)
-                        .map(shard ->
-                                new DesiredShard(
-                                        new ShardKey(
-                                                shard.getModelId(), Wire.fromWire(shard.getSpan())),
-                                        0,
-                                        limitSources(shard.getSourcesList()),
-                                        null,
-                                        shard.getMtp()))
+                        .map(AssignmentAdapter::download)
                         .toList();
         return wire.hasPrefetches() ? Optional.of(shards) : Optional.empty();
+    }
+
+    /**
+     * Reads a shard that is downloaded, but not served.
+     *
+     * @throws IllegalArgumentException if it is not a valid shard
+     */
+    public static DesiredShard download(AssignedShard shard) {
+        return new DesiredShard(
+                new ShardKey(shard.getModelId(), Wire.fromWire(shard.getSpan())),
+                0,
+                limitSources(shard.getSourcesList()),
+                null,
+                shard.getMtp());
     }
 
     /**

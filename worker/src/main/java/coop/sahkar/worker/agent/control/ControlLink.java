@@ -11,7 +11,6 @@ import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.TlsFailures;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CoordinatorMessage;
-import coop.sahkar.proto.v1.PeerLatencies;
 import coop.sahkar.proto.v1.Reachability;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
@@ -118,11 +117,11 @@ final class ControlLink {
         }
     }
 
-    /** Sends peer latencies if the link is attached. */
-    void sendLatencies(PeerLatencies latencies) {
+    /** Sends a message if the link is attached. */
+    void send(WorkerMessage message) {
         Attachment current = attachment;
         if (current != null && current.welcomed) {
-            current.send(WorkerMessage.newBuilder().setLatencies(latencies).build());
+            current.send(message);
         }
     }
 

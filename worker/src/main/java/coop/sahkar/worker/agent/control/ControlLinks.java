@@ -13,6 +13,7 @@ import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerLeaving;
+import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
@@ -104,11 +105,16 @@ public final class ControlLinks implements AutoCloseable {
 
     /** Sends measured peer latencies to one coordinator. */
     public void reportLatencies(String coordinator, PeerLatencies latencies) {
+        send(coordinator, WorkerMessage.newBuilder().setLatencies(latencies).build());
+    }
+
+    /** Sends a message to one coordinator, if it is attached. */
+    public void send(String coordinator, WorkerMessage message) {
         if (!executor.isShutdown()) {
             executor.execute(() -> {
                 ControlLink link = links.get(coordinator);
                 if (link != null) {
-                    link.sendLatencies(latencies);
+                    link.send(message);
                 }
             });
         }

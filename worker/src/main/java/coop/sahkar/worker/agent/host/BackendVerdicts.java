@@ -127,6 +127,17 @@ final class BackendVerdicts {
                                 : "this worker has crashed with it %d times".formatted(crashes)));
     }
 
+    /** Records that the backend has computed wrong values. */
+    void onWrongValues(GpuBackend backend, String finding) {
+        write(backend, new Verdict(read(backend).crashes(), finding));
+    }
+
+    /** Returns the recorded reason why a backend must not be used. */
+    Optional<String> failure(GpuBackend backend) {
+        return Optional.of(read(backend).result())
+                .filter(result -> !result.isEmpty() && !result.equals(PASSED));
+    }
+
     /** The backend's verdict; deleting it makes the next start try again. */
     Path file(GpuBackend backend) {
         return folder.resolve(backend.name());

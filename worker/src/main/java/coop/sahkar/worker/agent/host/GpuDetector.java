@@ -38,10 +38,14 @@ public final class GpuDetector {
     private final Consumer<String> notices;
     private final Consumer<String> problems;
     private final Path data;
+    private final BackendVerdicts verdicts;
     private final boolean usable;
 
     /** The backend that a crash is blamed on. */
     private volatile @Nullable GpuBackend active;
+
+    /** True once the donor has been told of wrong values. */
+    private volatile boolean rejected;
 
     GpuDetector(LlamaLibrary library, WorkerOptions options, WorkerListener listener)
             throws StageException {
@@ -51,6 +55,11 @@ public final class GpuDetector {
         this.problems = listener::onGpuProblem;
         data = options.data();
         crashMarker = data.resolve("card-on-trial");
+        verdicts =
+                new BackendVerdicts(
+                        data.resolve("gpu-backends"),
+                        BackendVerdicts.installedDrivers(),
+                        this::probe);
         usable = gpuUse.maxLayers() > 0 && detect(options.dedicatedProcess());
     }
 
@@ -114,11 +123,6 @@ public final class GpuDetector {
     /** Accepts the backends that work, and probes only those with a GPU that would be used. */
     private final class ProbingFilter implements GpuBackend.Filter {
         private final String crashed = readCrashMarker();
-        private final BackendVerdicts verdicts =
-                new BackendVerdicts(
-                        data.resolve("gpu-backends"),
-                        BackendVerdicts.installedDrivers(),
-                        this::probe);
 
         @Override
         public Optional<String> beforeLoad(GpuBackend backend) {
@@ -126,7 +130,11 @@ public final class GpuDetector {
                 verdicts.onCrash(backend);
             }
             if (GpuCrashRestart.hasCrashed(backend)) {
-                return Optional.of("its driver just crashed. Restart the worker to try again");
+                return verdicts.failure(backend)
+                        .map(reason -> reason + remedy(backend))
+                        .or(() ->
+                                Optional.of(
+                                        "its driver just crashed. Restart the worker to try again"));
             }
             Optional<String> rejection =
                     verdicts.isSuspect(backend) ? check(backend) : Optional.empty();
@@ -148,19 +156,21 @@ public final class GpuDetector {
         private Optional<String> check(GpuBackend backend) {
             deleteCrashMarker(); // the donor may stop the worker during a long probe
             return verdicts.check(backend, gpuUse.explicit())
-                    .map(reason ->
-                            reason
-                                    + (verdicts.isSuspect(backend)
-                                            ? ". Update the GPU's driver, or remove %s, and restart the worker"
-                                                    .formatted(verdicts.file(backend))
-                                            : ". Restart the worker to try again"));
+                    .map(reason -> reason + remedy(backend));
         }
+    }
 
-        private BackendProbe.Result probe(GpuBackend backend) {
-            notices.accept(
-                    "Testing the %s GPU backend; this can take minutes".formatted(backend.name()));
-            return BackendProbe.run(backend, data.resolve("gpu-probe"));
-        }
+    private BackendProbe.Result probe(GpuBackend backend) {
+        notices.accept(
+                "Testing the %s GPU backend; this can take minutes".formatted(backend.name()));
+        return BackendProbe.run(backend, data.resolve("gpu-probe"));
+    }
+
+    private String remedy(GpuBackend backend) {
+        return verdicts.isSuspect(backend)
+                ? ". Update the GPU's driver, or remove %s, and restart the worker"
+                        .formatted(verdicts.file(backend))
+                : ". Restart the worker to try again";
     }
 
     /**
@@ -259,6 +269,29 @@ public final class GpuDetector {
     /** Stops using GPUs after a shard failed on them. */
     public void disable(String reason) {
         library.markGpuFailed();
-        problems.accept("GPU disabled, falling back to the CPU: " + reason);
+        if (!rejected) {
+            problems.accept("GPU disabled, falling back to the CPU: " + reason);
+        }
+    }
+
+    /**
+     * Stops using a backend that computes wrong values, also after a restart. The next backend
+     * needs a new process.
+     *
+     * @param restart whether to start that process now, where that is possible
+     */
+    void reject(String finding, boolean restart) {
+        GpuBackend backend = active;
+        String remedy = "";
+        if (backend != null) {
+            verdicts.onWrongValues(backend, finding);
+            remedy = remedy(backend) + ". If it recurs, undo any overclocking";
+            deleteCrashMarker();
+            if (restart && !backend.name().equals(GpuBackend.BUILT_IN)) {
+                GpuCrashRestart.restartIfInstalled(finding);
+            }
+        }
+        disable(finding + remedy);
+        rejected = true;
     }
 }

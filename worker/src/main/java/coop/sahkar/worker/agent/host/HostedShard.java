@@ -10,6 +10,7 @@ import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.stage.ImageEncoder;
+import coop.sahkar.worker.stage.LayerProbe;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
@@ -46,11 +47,14 @@ final class HostedShard {
 
     private boolean wasBusy;
 
-    ShardFetcher.@Nullable Fetched fetched;
-    @Nullable StageEngine engine;
+    volatile ShardFetcher.@Nullable Fetched fetched;
+    volatile @Nullable StageEngine engine;
 
     /** Takes the place of the engine if the model is an encoder. */
     @Nullable EncoderEngine encoder;
+
+    /** Set while it loads, unless its weights cannot be probed. */
+    volatile @Nullable LayerProbe probe;
 
     /** Written by fetch threads. */
     volatile long bytesDone;

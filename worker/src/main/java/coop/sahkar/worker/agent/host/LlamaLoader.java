@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import com.google.protobuf.ByteString;
+import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -14,11 +16,13 @@ import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.LlamaEncoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
+import coop.sahkar.worker.llama.LlamaProbe;
 import coop.sahkar.worker.llama.LlamaProjector;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.stage.ImageEncoder;
+import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageLostException;
@@ -28,6 +32,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -118,6 +123,13 @@ public final class LlamaLoader implements StageLoader {
     @Override
     public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException {
+        return load(file, span, footprint, options, _ -> Optional.empty());
+    }
+
+    @Override
+    public Loaded load(
+            Path file, Span span, ModelFootprint footprint, StageOptions options, LoadCheck check)
+            throws StageException {
         Opener<LlamaStage> stage =
                 (model, plan) -> {
                     // A draft model keeps its smaller batches.
@@ -136,11 +148,13 @@ public final class LlamaLoader implements StageLoader {
                                 model -> stage.open(model, plan).close());
         return load(
                 new Request(file, span, footprint, options, meter),
+                check,
                 (model, plan) -> warmUp(model, stage.open(model, plan), footprint, plan));
     }
 
     @Override
-    public Encoder loadEncoder(Path file, ModelFootprint footprint, StageOptions options)
+    public Encoder loadEncoder(
+            Path file, ModelFootprint footprint, StageOptions options, LoadCheck check)
             throws StageException {
         GpuPlan.Meter meter =
                 plan ->
@@ -151,6 +165,7 @@ public final class LlamaLoader implements StageLoader {
                                 model -> LlamaEncoder.open(model, options, () -> {}).close());
         return load(
                 new Request(file, new Span(0, footprint.blockCount()), footprint, options, meter),
+                check,
                 (model, allocation) ->
                         LlamaEncoder.open(
                                 model,
@@ -159,6 +174,33 @@ public final class LlamaLoader implements StageLoader {
                                     model.close();
                                     gpus.release(allocation);
                                 }));
+    }
+
+    @Override
+    public Fingerprints recompute(
+            Path file,
+            Span span,
+            ModelFootprint footprint,
+            int threads,
+            long seed,
+            ByteString input)
+            throws StageException {
+        try (LlamaModel model = LlamaModel.map(library, file)) {
+            model.computeOn(pool(true, threads));
+            StageOptions options = new StageOptions(threads, 1, 1, 1, StageOptions.KvType.F16);
+            return probe(model, span, footprint, options).run(seed, input, Set.of()).fingerprints();
+        }
+    }
+
+    private static LayerProbe probe(
+            LlamaModel model, Span span, ModelFootprint footprint, StageOptions options) {
+        return new LlamaProbe(
+                model, span, footprint.blockCount(), options, footprint.profile().encoder());
+    }
+
+    @Override
+    public void rejectGpu(String finding) {
+        gpus.detector().reject(finding, false);
     }
 
     /**
@@ -175,7 +217,25 @@ public final class LlamaLoader implements StageLoader {
         }
     }
 
-    private <T> T load(Request request, Opener<T> opener) throws StageException {
+    private <T> T load(Request request, LoadCheck check, Opener<T> unchecked)
+            throws StageException {
+        Opener<T> opener =
+                (model, plan) -> {
+                    Optional<String> finding =
+                            check.run(
+                                    probe(
+                                            model,
+                                            request.span(),
+                                            request.model(),
+                                            request.options()));
+                    if (finding.isPresent()) {
+                        if (plan.usesGpu()) {
+                            gpus.detector().reject(finding.get(), true);
+                        }
+                        throw new StageException(finding.get());
+                    }
+                    return unchecked.open(model, plan);
+                };
         GpuPlan plan = gpus.allocate(request, Long.MAX_VALUE);
         for (int attempt = 1; plan.usesGpu(); attempt++) {
             String failure;

@@ -241,6 +241,22 @@ public final class ShardFetcher {
         return store.files();
     }
 
+    GgufManifest manifest(String modelId) throws StoreException, InterruptedException {
+        return manifests.get(modelId);
+    }
+
+    /** Obtains some layers for a check; without sources, from this worker's own shards. */
+    StoredFile fetchForCheck(
+            GgufManifest manifest,
+            Span layers,
+            List<String> sourceAddresses,
+            Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
+            return store.obtainForCheck(manifest, layers, sources.addresses(), cancellation);
+        }
+    }
+
     /** A draft model on disk; its file is pinned until closed. */
     record FetchedDraft(StoredFile stored, ModelFootprint footprint, KvMode kvMode) {
         Span span() {

@@ -6,6 +6,8 @@ import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.CheckResult;
+import coop.sahkar.proto.v1.CheckTask;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Effect;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Event;
 import coop.sahkar.worker.agent.host.ShardStateMachine.Instance;
@@ -36,12 +38,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Random;
 import java.util.TreeMap;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -67,6 +71,8 @@ public final class ShardHost implements AutoCloseable {
     private final ShardFetcher fetcher;
     private final DraftHost drafts;
     private final Prefetcher prefetcher;
+    private final SelfTest selfTest;
+    private final CheckTasks checks;
     private final Time time;
     private final ShardStateMachine machine;
 
@@ -83,6 +89,8 @@ public final class ShardHost implements AutoCloseable {
 
     private boolean leaving;
     private volatile boolean scrubbing;
+    private volatile boolean testing;
+    private boolean quarantined;
 
     /** By model id, the newest publication for which the files were verified. */
     private final Map<String, Long> verifiedPublications = new TreeMap<>();
@@ -108,6 +116,9 @@ public final class ShardHost implements AutoCloseable {
                         });
         this.drafts = new DraftHost(options, fetcher, ports.loader(), reconciling, time);
         this.prefetcher = new Prefetcher(fetcher, options.retry(), reconciling, time);
+        ShardProber prober = new ShardProber(options, fetcher, ports.loader(), () -> snapshot);
+        this.selfTest = new SelfTest(prober, ports.loader(), time, new Random(random.nextLong()));
+        this.checks = new CheckTasks(prober, () -> snapshot);
     }
 
     public void start() {
@@ -172,6 +183,38 @@ public final class ShardHost implements AutoCloseable {
                 .forEach(shard -> shard.awaitsScrub = true);
     }
 
+    /** Sets the leader's check tasks. */
+    public void check(List<CheckTask> tasks, Consumer<CheckResult> results) {
+        post(() -> {
+            if (quarantined && !tasks.isEmpty()) {
+                selfTest.forgetBaselines();
+            }
+            checks.set(tasks, results);
+        });
+    }
+
+    /**
+     * Fails all loaded shards when a quarantine begins, so that their sessions move at once.
+     *
+     * @param reason empty if the worker is not quarantined
+     */
+    public void quarantine(String reason) {
+        post(() -> {
+            if (!quarantined && !reason.isEmpty()) {
+                hosted.values().forEach(shard -> postFailure(shard, "the worker is quarantined"));
+            }
+            quarantined = !reason.isEmpty();
+            if (quarantined) {
+                selfTest.onQuarantined();
+            }
+        });
+    }
+
+    /** What a self-test has found wrong with a shard that served; empty if nothing. */
+    public String selfTestFailure() {
+        return selfTest.failure();
+    }
+
     /** Returns the progress of every prefetch. */
     public List<ShardStatus> prefetches() {
         return prefetcher.status();
@@ -219,12 +262,29 @@ public final class ShardHost implements AutoCloseable {
                     .anyMatch(shard -> shard.awaitsScrub && shard.phase == ShardPhase.SERVING)) {
                 startScrub();
             }
+            if (!testing) {
+                selfTest.due(List.copyOf(hosted.values())).ifPresent(this::startSelfTest);
+            }
             if (drafts.isRetryDue() || prefetcher.isDue()) {
                 handle(new ShardStateMachine.Reconcile());
             }
         } catch (RuntimeException e) {
             LOG.error("internal error in the shard host", e);
         }
+    }
+
+    private void startSelfTest(HostedShard shard) {
+        testing = true;
+        Thread.ofPlatform()
+                .name("self-test")
+                .daemon()
+                .start(() -> {
+                    try {
+                        selfTest.repeat(shard).ifPresent(finding -> postFailure(shard, finding));
+                    } finally {
+                        testing = false;
+                    }
+                });
     }
 
     private static boolean hasFinishedDraining(HostedShard shard) {
@@ -422,7 +482,11 @@ public final class ShardHost implements AutoCloseable {
                         shard.key().description(),
                         () ->
                                 ports.loader()
-                                        .loadEncoder(fetched.stored().path(), footprint, capacity),
+                                        .loadEncoder(
+                                                fetched.stored().path(),
+                                                footprint,
+                                                capacity,
+                                                probe -> selfTest.afterLoad(shard, probe)),
                         this::isGenerating,
                         (state, reason) -> onEngineStateChanged(shard, state, reason),
                         time);
@@ -444,7 +508,8 @@ public final class ShardHost implements AutoCloseable {
                                 fetched.stored().path(),
                                 shard.key().span(),
                                 fetched.footprint(),
-                                stageOptions);
+                                stageOptions,
+                                probe -> selfTest.afterLoad(shard, probe));
         StoredFile projector = fetched.projector();
         try {
             if (projector != null) {
@@ -590,6 +655,7 @@ public final class ShardHost implements AutoCloseable {
         post(() -> {
             handle(new ShardStateMachine.Stop());
             prefetcher.cancel();
+            checks.set(List.of(), _ -> {});
             all.addAll(hosted.values());
             hosted.clear();
             snapshot = List.of();

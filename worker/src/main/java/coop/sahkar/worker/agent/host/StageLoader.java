@@ -1,10 +1,13 @@
 package coop.sahkar.worker.agent.host;
 
+import com.google.protobuf.ByteString;
+import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.ImageEncoder;
+import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import java.nio.file.Path;
@@ -42,8 +45,38 @@ public interface StageLoader {
     Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException;
 
+    /** The same with a check of the weights. A loader that cannot probe them leaves it out. */
+    default Loaded load(
+            Path file, Span span, ModelFootprint footprint, StageOptions options, LoadCheck check)
+            throws StageException {
+        return load(file, span, footprint, options);
+    }
+
+    /** Tests weights once they are loaded, before their KV cache takes its memory. */
+    @FunctionalInterface
+    interface LoadCheck {
+        /** Returns what they compute wrongly; empty if nothing. */
+        Optional<String> run(LayerProbe probe);
+    }
+
+    /** Runs a probe on the CPU, with a file that is mapped only for that. */
+    default Fingerprints recompute(
+            Path file,
+            Span span,
+            ModelFootprint footprint,
+            int threads,
+            long seed,
+            ByteString input)
+            throws StageException {
+        throw new StageException("this worker cannot compute probes");
+    }
+
+    /** Stops using the GPU backend, which has computed wrong values while it served. */
+    default void rejectGpu(String finding) {}
+
     /** Loads an encoder model. Called on the thread that will own it. */
-    default Encoder loadEncoder(Path file, ModelFootprint footprint, StageOptions options)
+    default Encoder loadEncoder(
+            Path file, ModelFootprint footprint, StageOptions options, LoadCheck check)
             throws StageException {
         throw new StageException("this worker cannot serve encoder models");
     }

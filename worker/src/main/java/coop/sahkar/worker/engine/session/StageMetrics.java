@@ -90,6 +90,8 @@ public final class StageMetrics {
     /** Deadline of the engine's current work; 0 while it waits for messages. */
     private volatile long busyUntilNanos;
 
+    private volatile long excusedUntilNanos;
+
     /** Decode batches of one interval. */
     private record Interval(long endNanos, long batches, long nanos) {}
 
@@ -133,7 +135,13 @@ public final class StageMetrics {
     /** True if the engine is working and not far overdue. Callable from any thread. */
     public boolean isBusy(long nowNanos) {
         long until = busyUntilNanos;
-        return until != 0 && until - nowNanos > 0;
+        long excused = excusedUntilNanos;
+        return until != 0 && (until - nowNanos > 0 || (excused != 0 && excused - nowNanos > 0));
+    }
+
+    /** Lets no work count as overdue before this time. Callable from any thread. */
+    public void excuseUntil(long nanos) {
+        excusedUntilNanos = nanos;
     }
 
     /**

@@ -256,6 +256,47 @@ class ShardHostTest {
         assertThat(lastShardHasMtp()).isTrue();
     }
 
+    @Test
+    void aUsedShardFailsWhenItsProbeChangesAndAReloadDoesNotHideThat() throws Exception {
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        loader.probeValue = 2;
+        time.advance(Duration.ofMinutes(10));
+        assertThat(loader.probes).as("an idle shard is tested only when it loads").hasValue(1);
+
+        List<RouteStage> route =
+                List.of(
+                        new RouteStage("w", "w.test:1", new Span(0, 2)),
+                        new RouteStage(
+                                "tail",
+                                "tail.test:1",
+                                new Span(2, Routes.even(1).getFirst().span().end())));
+        head(2).orElseThrow()
+                .start(
+                        Routes.start(
+                                Routes.ticket(1, 1, route, 64),
+                                1,
+                                new int[] {1, 2, 1},
+                                8,
+                                new RecordingSink()));
+        await("a test, its confirmation and two reloads")
+                .until(() -> {
+                    time.advance(Duration.ofSeconds(1));
+                    return loader.probes.get() > 4;
+                });
+        assertThat(host.selfTestFailure())
+                .isEqualTo(
+                        "a self-test against its earlier results found a difference of 50 % in layer 0 of random");
+        assertThat(loader.loaded).hasSize(1);
+
+        loader.probeValue = 1;
+        await().until(() -> {
+            time.advance(Duration.ofSeconds(1));
+            return !host.servingShards().isEmpty();
+        });
+        assertThat(host.selfTestFailure()).isEmpty();
+    }
+
     private boolean lastShardHasMtp() throws IOException {
         try (GgufFile shard = GgufFile.open(loader.loaded.getLast())) {
             return shard.tensors().stream().anyMatch(tensor -> tensor.name().contains(".nextn."));

@@ -1,9 +1,12 @@
 package coop.sahkar.worker.agent.host;
 
+import com.google.protobuf.ByteString;
+import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.Sampling;
@@ -12,13 +15,19 @@ import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.TokenSampler;
 import coop.sahkar.worker.stage.Vocabulary;
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /** Records load requests and returns stages that compute nothing. */
@@ -29,6 +38,8 @@ final class StubStageLoader implements StageLoader {
     /** Runs in every batch. */
     volatile Runnable onCompute = () -> {};
 
+    final AtomicInteger probes = new AtomicInteger();
+    volatile float probeValue = 1;
     volatile String refusal = "";
     volatile String tokenText = "";
     volatile String projectorRefusal = "";
@@ -79,6 +90,35 @@ final class StubStageLoader implements StageLoader {
         };
     }
 
+    /** Runs the check with a probe whose only layer adds {@link #probeValue}. */
+    @Override
+    public Loaded load(
+            Path file, Span span, ModelFootprint footprint, StageOptions options, LoadCheck check)
+            throws StageException {
+        Optional<String> finding =
+                check.run(
+                        new LayerProbe() {
+                            @Override
+                            public Trace run(long seed, ByteString input, Set<Integer> inputsOf) {
+                                probes.incrementAndGet();
+                                Fingerprints.Builder fingerprints = new Fingerprints.Builder();
+                                IntStream.range(0, Fingerprints.ROWS)
+                                        .forEach(row ->
+                                                fingerprints.set(0, row, new float[] {probeValue}));
+                                return new Trace(fingerprints.build(), Map.of());
+                            }
+
+                            @Override
+                            public boolean usesGpu() {
+                                return false;
+                            }
+                        });
+        if (finding.isPresent()) {
+            throw new StageException(finding.get());
+        }
+        return load(file, span, footprint, options);
+    }
+
     private record StubStage(StageShape shape, Runnable onCompute) implements Stage {
         @Override
         public void branch(int from, int to, int shared, int end) {}
@@ -90,7 +130,8 @@ final class StubStageLoader implements StageLoader {
 
         @Override
         public MemorySegment hiddenStates() {
-            return MemorySegment.NULL;
+            return Arena.ofAuto()
+                    .allocate(ValueLayout.JAVA_FLOAT, (long) shape.maxRows() * shape.width());
         }
 
         @Override

@@ -295,4 +295,9 @@ public final class GenerationRunner implements AutoCloseable {
                 ? Outages.absences(pool.status(), showsNames(caller))
                 : "";
     }
+
+    /** Keeps later requests from the cached prefixes to which a faulty worker has contributed. */
+    public void discardCachesOf(String workerId) {
+        conversations.discardCachesOf(workerId);
+    }
 }

@@ -96,6 +96,10 @@ public final class PoolMetrics {
                 "Workers excluded by audits or by an operator",
                 count(status, worker -> !worker.getExcluded().isEmpty()));
         gauge(
+                "sahkar_workers_disputed",
+                "Workers with which a witness disagrees, while too few others can settle it",
+                count(status, worker -> !worker.getChecks().getDispute().isEmpty()));
+        gauge(
                 "sahkar_workers_lent_bytes",
                 "Total memory lent by connected workers",
                 status.getWorkersList().stream()

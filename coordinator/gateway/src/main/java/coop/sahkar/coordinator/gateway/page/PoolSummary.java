@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.page;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -55,6 +56,14 @@ public final class PoolSummary {
         fields.put("relayed", relayed);
         fields.put("leaving", leaving);
         fields.put("excluded", excluded);
+        fields.put(
+                "quarantined",
+                status.getWorkersList().stream().filter(WorkerStatus::getQuarantined).count());
+        fields.put(
+                "disputed",
+                status.getWorkersList().stream()
+                        .filter(worker -> !worker.getChecks().getDispute().isEmpty())
+                        .count());
         fields.put("lent_bytes", contributedBytes);
         return fields;
     }
@@ -103,6 +112,8 @@ public final class PoolSummary {
                     coverage.getOrDefault(model.getModelId(), ModelCoverage.getDefaultInstance());
             Map<String, Object> fields = modelJson(model, modelDeltas);
             fields.put("outage", !model.getReady() && Outages.isOutage(status, details));
+            fields.put("checked", StatusFields.pairs(details.getCheckedList()));
+            fields.put("unchecked", StatusFields.pairs(details.getUncheckedList()));
             fields.put("wanted_context", details.getWantedContext());
             fields.put(
                     "context_missing_bytes",

@@ -86,6 +86,9 @@ public final class WorkerPseudonyms {
                     .clearOwner()
                     .clearName();
             worker.clearTerms().setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
+            if (!worker.getChecks().getDispute().isEmpty()) {
+                worker.getChecksBuilder().setDispute(FOR_MEMBERS);
+            }
             worker.getLatenciesBuilderList()
                     .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
             worker.getShardsBuilderList()

@@ -4,11 +4,19 @@ import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.SequencedMap;
+import java.util.SequencedSet;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,6 +32,9 @@ public final class PrefixCacheIndex {
     /** An entry of this age is worth half as much as a new one, as in the workers' caches. */
     private static final int HALF_VALUE_MILLIS = 60_000;
 
+    /** Workers may cache a scope for longer than this index remembers its sessions. */
+    private static final int SCOPES_PER_ENTRY = 4;
+
     private final int maxEntries;
 
     /** The idle sessions, by the hash that their next turn looks up. */
@@ -31,6 +42,15 @@ public final class PrefixCacheIndex {
 
     /** The idle and running sessions whose prefix another session may copy, oldest first. */
     private final Map<SessionId, Entry> sharedPrefixes = new LinkedHashMap<>();
+
+    /**
+     * By cache scope, the workers that have computed for it, also before a repair. Least recent
+     * first.
+     */
+    private final SequencedMap<String, Set<String>> workersByScope = new LinkedHashMap<>();
+
+    /** The scopes whose caches may hold a faulty worker's results, oldest first. */
+    private final SequencedSet<String> discardedScopes = new LinkedHashSet<>();
 
     /**
      * A session cached on workers.
@@ -107,6 +127,14 @@ public final class PrefixCacheIndex {
 
     /** Records that a session runs, or is cached, so that others can copy its prefix. */
     synchronized void putSharedPrefix(CachedSession cached, long nowMillis, int ttlMillis) {
+        Set<String> workers =
+                Objects.requireNonNullElseGet(
+                        workersByScope.remove(cached.route().account()), TreeSet::new);
+        cached.route().stages().forEach(stage -> workers.add(stage.workerId()));
+        workersByScope.put(cached.route().account(), workers);
+        if (workersByScope.size() > SCOPES_PER_ENTRY * maxEntries) {
+            workersByScope.pollFirstEntry();
+        }
         if (cached.request().isShareable()) {
             put(
                     sharedPrefixes,
@@ -131,6 +159,9 @@ public final class PrefixCacheIndex {
     }
 
     private <K> void put(Map<K, Entry> map, K key, Entry entry) {
+        if (discardedScopes.contains(entry.cached().route().account())) {
+            return;
+        }
         long nowMillis = entry.usedAtMillis();
         evictExpired(nowMillis);
         map.remove(key);
@@ -140,6 +171,33 @@ public final class PrefixCacheIndex {
                     Collections.min(map.entrySet(), Map.Entry.comparingByValue(byValue)).getKey());
         }
         map.put(key, entry);
+    }
+
+    /**
+     * Keeps later requests from the caches to which a faulty worker has contributed. The stages
+     * after it have cached its results, and share them within a scope, so whole scopes go.
+     */
+    public synchronized void discardCachesOf(String workerId) {
+        workersByScope.forEach((scope, workers) -> {
+            if (workers.contains(workerId)
+                    && discardedScopes.add(scope)
+                    && discardedScopes.size() > SCOPES_PER_ENTRY * maxEntries) {
+                discardedScopes.removeFirst();
+            }
+        });
+        for (Map<?, Entry> entries : List.of(chats, sharedPrefixes)) {
+            entries.values()
+                    .removeIf(entry -> discardedScopes.contains(entry.cached().route().account()));
+        }
+    }
+
+    /** Returns a scope, or its successor if it was discarded. */
+    synchronized String usableScope(String scope) {
+        String usable = scope;
+        while (discardedScopes.contains(usable)) {
+            usable = UUID.nameUUIDFromBytes(usable.getBytes(StandardCharsets.UTF_8)).toString();
+        }
+        return usable;
     }
 
     /** The number of chats remembered. */

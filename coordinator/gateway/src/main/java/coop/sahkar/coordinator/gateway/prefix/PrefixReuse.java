@@ -105,7 +105,7 @@ public final class PrefixReuse {
                             PreferredStage.fromRoute(route, cached.tokens()));
         }
         if (source == null) {
-            return request.withCacheScope(sharedPrefix.cacheScope());
+            return request.withCacheScope(index.usableScope(sharedPrefix.cacheScope()));
         }
         int common = sharedPrefix.commonBytes(source.request());
         return request.withCacheScope(source.route().account())

@@ -102,7 +102,7 @@ function modelFindings(model, pool) {
 
 /** The problems that are visible in pool state. @param {Pool} pool @returns {Finding[]} */
 function poolFindings(pool) {
-  const { known, present, failing, unreachable, excluded } = pool.machines;
+  const { known, present, failing, unreachable, excluded, quarantined, disputed } = pool.machines;
   const paused = pool.absent.filter((machine) => machine.paused).length;
   /** @type {Finding[]} */
   const findings = pool.led
@@ -113,7 +113,9 @@ function poolFindings(pool) {
   const machineProblems = [
     [failing, "soon", "machinesFailing", "sahkar workers"],
     [unreachable, "soon", "machinesUnreachable", "sahkar worker --advertise HOST"],
-    [excluded, "later", "machinesExcluded", "sahkar workers readmit ID"],
+    [disputed, "now", "machinesDisputed", "sahkar workers"],
+    [quarantined, "soon", "machinesQuarantined", "sahkar workers"],
+    [excluded - quarantined, "later", "machinesExcluded", "sahkar workers readmit ID"],
     [known - present - paused, "later", "machinesOffline", "sahkar workers forget ID"],
   ];
   for (const [count, urgency, textKey, remedy] of machineProblems) {

@@ -41,6 +41,8 @@ import { Machines } from "./machines.js";
  * @property {number} context_missing_bytes the memory missing for the wanted context
  * @property {number} block_count
  * @property {LayerRange[]} holders
+ * @property {[number, number][]} checked the served layers that a witness has confirmed
+ * @property {[number, number][]} unchecked the other served layers
  * @property {string} explanation
  * @property {number} withdrawn_at
  */
@@ -53,7 +55,8 @@ import { Machines } from "./machines.js";
  * @property {number} running
  * @property {number} waiting
  * @property {{ known: number, present: number, failing: number, unreachable: number,
- *     relayed: number, excluded: number, lent_bytes: number }} machines
+ *     relayed: number, excluded: number, quarantined: number, disputed: number,
+ *     lent_bytes: number }} machines
  * @property {Model[]} models
  * @property {import("./capacity.js").AbsentMachine[]} absent
  * @property {Record<string, number> | null} owners their numbers of machines; null for visitors
@@ -65,12 +68,10 @@ import { Machines } from "./machines.js";
 const MAX_RANGES_LISTED = 3;
 
 /**
- * Lists the layer ranges that have exactly this many replicas; empty if there are none.
- * @param {Model} model
- * @param {number} replicas
+ * Lists layer ranges; empty if there are none.
+ * @param {[number, number, ...number[]][]} ranges
  */
-function describeRanges(model, replicas) {
-  const ranges = model.holders.filter((range) => range[2] === replicas);
+function describeRanges(ranges) {
   const listed = ranges
     .slice(0, MAX_RANGES_LISTED)
     .map(([first, end]) => formatLayers(first, end))
@@ -83,14 +84,27 @@ function describeRanges(model, replicas) {
  * @param {Model} model
  */
 export function replicationMessages(model) {
-  const missing = describeRanges(model, 0);
-  const unreplicated = describeRanges(model, 1);
+  const missing = describeRanges(model.holders.filter((range) => range[2] === 0));
+  const unreplicated = describeRanges(model.holders.filter((range) => range[2] === 1));
   const minReplicas = Math.min(...model.holders.map((range) => range[2]));
   return [
     missing && t("missingLayers", { layers: missing }),
     unreplicated && t("singleReplica", { layers: unreplicated }),
     minReplicas > 1 && t("replicated", { count: minReplicas }),
   ].filter((message) => message !== "" && message !== false);
+}
+
+/**
+ * Reports which served layers another machine has recomputed, and which never.
+ * @param {Model} model
+ */
+function checkMessages(model) {
+  const checked = describeRanges(model.checked);
+  const unchecked = describeRanges(model.unchecked);
+  return [
+    checked && t("checkedLayers", { layers: checked }),
+    unchecked && t("uncheckedLayers", { layers: unchecked }),
+  ].filter((message) => message !== "");
 }
 
 /** @param {{ model: Model }} props */
@@ -167,7 +181,9 @@ function Layers({ model }) {
         (level) => [level, t(level)],
       ),
     }),
-    replicationMessages(model).map((message) => h("p", { key: message }, message)),
+    [...replicationMessages(model), ...checkMessages(model)].map((message) =>
+      h("p", { key: message }, message),
+    ),
     explanation,
   ];
 }

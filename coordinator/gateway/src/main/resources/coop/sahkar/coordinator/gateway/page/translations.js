@@ -327,6 +327,8 @@ export const TEXTS = {
     "{layers} लेयर, {size}, अधिकतम {context} टोकन",
   ],
   missingLayers: ["No machine holds {layers}.", "{layers} किसी मशीन के पास नहीं।"],
+  checkedLayers: ["Checked by another machine: {layers}.", "दूसरी मशीन ने जाँचा: {layers}।"],
+  uncheckedLayers: ["Never checked: {layers}.", "कभी जाँच नहीं हुई: {layers}।"],
   andOthers: ["{layers} and others", "{layers} और दूसरी"],
   singleReplica: [
     "Only one machine holds {layers}; yours could hold them too.",
@@ -1236,6 +1238,14 @@ export const TEXTS = {
   machinesUnreachable: [
     "{count} cannot be reached by the others: open their port, or start them with --advertise.",
     "{count} तक बाकी मशीनें नहीं पहुँच पातीं: उनका पोर्ट खोलें, या उन्हें --advertise के साथ शुरू करें।",
+  ],
+  machinesDisputed: [
+    "{count} may compute wrong results. One more machine could settle it.",
+    "{count} के नतीजे गलत हो सकते हैं। एक और मशीन हो तो फ़ैसला हो सकेगा।",
+  ],
+  machinesQuarantined: [
+    "{count} quarantined for wrong results. A repaired machine returns by itself.",
+    "{count} गलत नतीजों के कारण अलग रखी गई। ठीक होने पर मशीन अपने आप लौट आती है।",
   ],
   machinesExcluded: [
     "{count} excluded. Readmit them once the problem is fixed.",

@@ -82,6 +82,7 @@ class ResumeTokensTest {
                                 Capability.V09_MODELS,
                                 Capability.LAZY_TABLES,
                                 Capability.PREFETCH,
+                                Capability.LAYER_CHECKS,
                                 Capability.IMAGE_ENCODER));
         Ticket plain = ticket("caller", 3);
         Ticket ticket =

@@ -153,6 +153,18 @@ class PrefixReuseTest {
     }
 
     @Test
+    void onlyTheChatsThatAFaultyWorkerHasComputedAreDiscarded() {
+        cacheCompletion(7, chat("Hi"), "Hello");
+        index.discardCachesOf("other");
+        assertThat(index.size()).isOne();
+        index.discardCachesOf("w");
+        cacheCompletion(8, chat("Still running"), "Hello");
+        assertThat(index.size()).isZero();
+        assertThat(index.usableScope(ticket(7).account())).isNotEqualTo(ticket(7).account());
+        assertThat(index.usableScope("untouched")).isEqualTo("untouched");
+    }
+
+    @Test
     void continuedChatIsFoundOnce() {
         cacheCompletion(7, chat("Hi"), "Hel", "lo");
         GenerateRequest next = chat("Hi", "Hello", "How are you?");

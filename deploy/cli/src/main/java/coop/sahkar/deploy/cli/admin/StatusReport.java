@@ -12,6 +12,7 @@ import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.ModelCoverage;
@@ -70,15 +71,17 @@ public final class StatusReport {
 
     private static String audits(PoolStatus status) {
         AuditsStatus audits = status.getAudits();
+        String checked = lines(checkedLayers(status));
         if (audits.getAgreed() + audits.getOutvoted() + audits.getOpen() == 0) {
-            return "";
+            return checked.isEmpty() ? "" : "\n" + checked;
         }
         String last =
                 audits.getLastOpen().isEmpty()
                         ? ""
                         : " (the last: " + NetworkErrors.rewrite(audits.getLastOpen()) + ")";
         return "\naudits by this coordinator: %d passed, %d failed, %d inconclusive%s\n"
-                .formatted(audits.getAgreed(), audits.getOutvoted(), audits.getOpen(), last);
+                        .formatted(audits.getAgreed(), audits.getOutvoted(), audits.getOpen(), last)
+                + checked;
     }
 
     private static String workers(PoolStatus status) {
@@ -128,8 +131,17 @@ public final class StatusReport {
         List<String> problems = new ArrayList<>();
         for (WorkerStatus worker : status.getWorkersList()) {
             String id = worker.getHello().getWorkerId();
-            if (!worker.getExcluded().isEmpty()) {
+            if (worker.getQuarantined()) {
+                problems.add(
+                        "%s is %s; it returns once it passes checks"
+                                .formatted(id, quarantine(worker)));
+            } else if (!worker.getExcluded().isEmpty()) {
                 problems.add("%s is excluded: %s".formatted(id, worker.getExcluded()));
+            }
+            if (!worker.getChecks().getDispute().isEmpty()) {
+                problems.add(
+                        "%s may compute wrong results: %s"
+                                .formatted(id, worker.getChecks().getDispute()));
             }
             for (ShardReport shard : worker.getShardsList()) {
                 if (!shard.getFailure().isEmpty()) {
@@ -162,6 +174,26 @@ public final class StatusReport {
             }
         }
         return problems;
+    }
+
+    /** Returns "quarantined", with the reason unless that is hidden from this viewer. */
+    public static String quarantine(WorkerStatus worker) {
+        return worker.getExcluded().startsWith("quarantined")
+                ? worker.getExcluded()
+                : "quarantined";
+    }
+
+    /** Says for each served model which layers witnesses have confirmed, and which never. */
+    public static List<String> checkedLayers(PoolStatus status) {
+        return status.getModelsList().stream()
+                .filter(model -> model.getCheckedCount() + model.getUncheckedCount() > 0)
+                .map(model ->
+                        "%s: layers checked by a witness: %s; never: %s"
+                                .formatted(
+                                        label(model.getModelId(), model.getNameIsTaken()),
+                                        layers(model.getCheckedList()),
+                                        layers(model.getUncheckedList())))
+                .toList();
     }
 
     private static String lines(List<String> lines) {
@@ -220,7 +252,10 @@ public final class StatusReport {
 
     private static String workerState(WorkerStatus worker, String state) {
         if (!worker.getExcluded().isEmpty()) {
-            return "excluded";
+            return worker.getQuarantined() ? "quarantined" : "excluded";
+        }
+        if (worker.getOnProbation()) {
+            return "awaits a check";
         }
         return worker.getLeaving() ? "leaving" : worker.getPresent() ? state : "absent";
     }
@@ -253,15 +288,12 @@ public final class StatusReport {
     static Table modelTable(List<ModelCoverage> models) {
         Table table = new Table("MODEL", "LAYERS", "MISSING", "STATE");
         for (ModelCoverage model : models) {
-            List<Span> missing =
-                    model.getMissingList().stream()
-                            .map(span -> new Span(span.getFirst(), span.getEnd()))
-                            .toList();
+
             String notReady = isServed(model) ? "failing" : "not ready";
             table.row(
                     label(model.getModelId(), model.getNameIsTaken()),
                     model.getBlockCount(),
-                    HumanFormat.blocks(missing),
+                    layers(model.getMissingList()),
                     isReady(model) ? "ready" : pendingState(model).orElse(notReady));
         }
         return table;
@@ -381,6 +413,10 @@ public final class StatusReport {
 
     private static String layers(SpanMessage span) {
         return HumanFormat.blocks(new Span(span.getFirst(), span.getEnd()));
+    }
+
+    private static String layers(List<SpanMessage> spans) {
+        return HumanFormat.blocks(spans.stream().map(Wire::fromWire).toList());
     }
 
     private static String state(ShardReport shard) {

@@ -118,7 +118,10 @@ final class StatusSummary {
                 + omitted(status.getModelsCount() - shown.size(), "model");
     }
 
-    /** Prints whole messages while they fit; only the first one is ever truncated. */
+    /**
+     * Prints whole messages while they fit; only the first one is ever truncated. The checked
+     * layers take the lines that are left.
+     */
     private static String problems(PoolStatus status) {
         List<String> problems = new ArrayList<>(StatusReport.modelProblems(status));
         problems.addAll(StatusReport.workerProblems(status));
@@ -132,6 +135,9 @@ final class StatusSummary {
             lines.addAll(wrapped);
             shown++;
         }
+        StatusReport.checkedLayers(status).stream()
+                .limit(shown < problems.size() ? 0 : MAX_PROBLEM_LINES - lines.size())
+                .forEach(checked -> lines.add(line(checked)));
         return String.join("", lines) + omitted(problems.size() - shown, "problem");
     }
 

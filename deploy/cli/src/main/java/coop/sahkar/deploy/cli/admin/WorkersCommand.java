@@ -23,7 +23,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "List workers and audits; exclude, readmit or forget a worker.",
             "",
-            "At most once per pool.audit_interval_millis (see 'sahkar policy'), the coordinators send the same prompt through routes with and without one worker. A worker that repeatedly disagrees with two routes that agree is excluded: its layers move to other workers, it earns nothing, and its recent earnings are withheld until it is readmitted. A worker can be audited only while two others could replace it.",
+            "Other workers recompute layers of each worker's shards as witnesses, at most once per pool.audit_interval_millis (see 'sahkar policy'). A worker that fails its own self-test, or disagrees with two witnesses that agree, is quarantined: its layers move to other workers, it earns nothing, and its recent earnings are withheld. It returns once it passes checks. An operator's exclusion lasts until 'readmit', and also keeps out the account's new machines.",
             "",
             "A worker that has been offline for a day is forgotten automatically, unless a model is waiting for layers that only this worker holds. 'forget' also ends that wait.",
             "",

@@ -335,7 +335,8 @@ public final class Diagnosis {
                             EXTENDED_SAMPLING,
                             GROWING_RESERVATIONS,
                             LAZY_TABLES,
-                            PREFETCH ->
+                            PREFETCH,
+                            LAYER_CHECKS ->
                             false;
                 });
         return missing;
@@ -372,13 +373,24 @@ public final class Diagnosis {
     }
 
     /**
-     * Reports another machine's excluded worker only if layers are missing, since it may be the
-     * cause.
+     * Reports disputes and quarantines; another machine's excluded or absent worker only if layers
+     * are missing, since it may be the cause.
      */
     private void checkExcluded(WorkerStatus worker, boolean layersMissing) {
         String id = worker.getHello().getWorkerId();
         boolean local = id.equals(snapshot.workerId());
-        if (!worker.getExcluded().isEmpty() && (local || layersMissing)) {
+        if (!worker.getChecks().getDispute().isEmpty()) {
+            add(
+                    Urgency.NOW,
+                    FindingType.WORKER_DISPUTED,
+                    Map.of("worker", id, "reason", worker.getChecks().getDispute()));
+        }
+        if (worker.getQuarantined() && (worker.getPresent() || local || layersMissing)) {
+            add(
+                    layersMissing ? Urgency.NOW : Urgency.SOON,
+                    FindingType.WORKER_QUARANTINED,
+                    Map.of("worker", id, "reason", StatusReport.quarantine(worker)));
+        } else if (!worker.getExcluded().isEmpty() && (local || layersMissing)) {
             add(
                     layersMissing ? Urgency.NOW : Urgency.SOON,
                     local ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,

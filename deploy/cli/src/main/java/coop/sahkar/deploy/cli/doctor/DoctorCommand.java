@@ -7,6 +7,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.deploy.cli.admin.StatusReport;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.ClusterOptions;
 import coop.sahkar.deploy.cli.connect.CoordinatorStatuses;
@@ -105,6 +106,9 @@ public final class DoctorCommand extends Subcommand {
                         .toList();
         List<String> lines = new ArrayList<>(List.of(text(findings)));
         outside.ifPresent(check -> lines.addAll(check.notes()));
+        snapshot.pool()
+                .ifPresent(pool ->
+                        StatusReport.checkedLayers(pool).forEach(line -> lines.add(line + ".")));
         lines.add("This is sahkar %s.".formatted(snapshot.software()));
         output.print(
                 out(),

@@ -43,6 +43,14 @@ public enum FindingType {
             "sahkar workers readmit {worker}, once the cause is fixed"),
     WORKER_EXCLUDED(
             Scope.POOL, "Worker {worker} is excluded: {reason}", OWN_WORKER_EXCLUDED.remedy),
+    WORKER_QUARANTINED(
+            Scope.POOL,
+            "Worker {worker} is {reason}",
+            "on its machine, test the memory, undo any overclocking and update the drivers; it returns once it passes checks"),
+    WORKER_DISPUTED(
+            Scope.POOL,
+            "Worker {worker} may compute wrong results: {reason}",
+            "sahkar worker, on another machine, to settle it; or sahkar workers exclude {worker}"),
     BLOCKS_UNSERVED(
             Scope.POOL, "No worker serves layers {blocks} of {model} ({reason})", "sahkar worker"),
     BLOCKS_AT_ONE_WORKER(

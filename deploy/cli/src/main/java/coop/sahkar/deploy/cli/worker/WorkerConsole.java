@@ -126,6 +126,19 @@ final class WorkerConsole implements WorkerListener {
     }
 
     @Override
+    public void onQuarantine(String reason) {
+        if (reason.isEmpty()) {
+            problems.resolve(Problems.Kind.QUARANTINE);
+            output.accept("The quarantine has ended");
+        } else {
+            problems.report(
+                    Problems.Kind.QUARANTINE,
+                    "This worker is %s. Test its memory, undo any overclocking and update its drivers; it returns once it passes the pool's checks"
+                            .formatted(reason));
+        }
+    }
+
+    @Override
     public void onAttached(String coordinator, String coordinatorId) {
         connections.onAttached(coordinator);
         problems.resolve(Problems.Kind.CONNECTION);

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.command;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.lab.simulate.FaultyDonorSimulation;
 import coop.sahkar.deploy.lab.simulate.Scenario;
 import coop.sahkar.deploy.lab.simulate.Simulation;
 import coop.sahkar.deploy.lab.simulate.SimulationFailure;
@@ -47,6 +48,10 @@ import picocli.CommandLine.Option;
 final class SimulateCommand extends Subcommand {
     private static final Pattern SEEDS = Pattern.compile("(-?\\d{1,18})(?:\\.\\.(-?\\d{1,18}))?");
     private static final double MAX_HOURS = 1000;
+    private static final int MIN_DONORS = 10;
+    private static final int MAX_DONORS = 1000;
+    private static final int DEFAULT_DONORS = 30;
+    private static final double DEFAULT_DONOR_HOURS = 6;
 
     @Option(
             names = "--seeds",
@@ -104,6 +109,12 @@ final class SimulateCommand extends Subcommand {
                     "Instead of faults, simulate a week of five donors on schedules and six models, of which two fit at once. With --real-size: five homes with reboots, an agent, and models of 63 to 404 GB. Takes --hours.")
     private boolean week;
 
+    @Option(
+            names = "--faulty-donors",
+            description =
+                    "Instead of faults, simulate strangers under load, a tenth of whom compute wrongly, overstate their speed or give false testimony. Takes --workers (default: 30) and --hours (default: 6).")
+    private boolean faultyDonors;
+
     @Option(names = "--trace", description = "Print the full event trace.")
     private boolean trace;
 
@@ -134,6 +145,9 @@ final class SimulateCommand extends Subcommand {
         if (week) {
             return runWeek(seed, traceSink);
         }
+        if (faultyDonors) {
+            return runFaultyDonors(seed, traceSink);
+        }
         try {
             SimulationReport report =
                     Simulation.run(
@@ -146,6 +160,22 @@ final class SimulateCommand extends Subcommand {
         } finally {
             out().flush();
         }
+    }
+
+    private boolean runFaultyDonors(long seed, Consumer<String> traceSink) {
+        int donors = workers == null ? DEFAULT_DONORS : workers;
+        if (donors < MIN_DONORS || donors > MAX_DONORS) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "With --faulty-donors, --workers takes %d to %d."
+                            .formatted(MIN_DONORS, MAX_DONORS));
+        }
+        var report =
+                FaultyDonorSimulation.run(
+                        seed, donors, simulatedHours(DEFAULT_DONOR_HOURS), traceSink);
+        out().println(report.text());
+        out().flush();
+        return report.meetsTargets();
     }
 
     private boolean runWeek(long seed, Consumer<String> traceSink) {

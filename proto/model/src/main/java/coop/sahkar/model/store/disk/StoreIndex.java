@@ -20,6 +20,9 @@ import org.jspecify.annotations.Nullable;
  * I/O. Thread-safe.
  */
 final class StoreIndex {
+    /** Files for checks take no more than this, unless a single one is larger. */
+    private static final long MAX_CHECK_BYTES = 8L << 30;
+
     private long maxBytes;
     private final Map<StoredKey, Entry> entries = new TreeMap<>();
     private long useCounter;
@@ -51,6 +54,10 @@ final class StoreIndex {
 
         Entry(StoredKey key) {
             this.key = key;
+        }
+
+        boolean isForCheck() {
+            return key.checkShard().isPresent();
         }
 
         boolean isProvisional() {
@@ -180,6 +187,7 @@ final class StoreIndex {
                                 priority(entry.key) == Priority.NONE
                                         || priority(entry.key).compareTo(priority) < 0)
                         .filter(entry -> entry.isProvisional() || !pieces.isProvisional())
+                        .filter(entry -> entry.isForCheck() || !target.isForCheck())
                         .toList();
         long usedBytes = usedBytes();
         long neededBytes = usedBytes - target.bytes + pieces.fileBytes();
@@ -192,10 +200,13 @@ final class StoreIndex {
                             || (priority != Priority.NONE && minBytes - releasedBytes <= maxBytes));
         }
         long diskBytes = usedBytes + freeBytes;
-        if (pieces.isProvisional() && minBytes > diskBytes) {
+        if ((pieces.isProvisional() || target.isForCheck()) && minBytes > diskBytes) {
             return new Refused(minBytes - pieces.fileBytes(), false);
         }
         long limit = minBytes <= diskBytes ? Math.min(maxBytes, diskBytes) : maxBytes;
+        if (target.isForCheck()) {
+            limit = Math.min(limit, minBytes + Math.max(0, MAX_CHECK_BYTES - pieces.fileBytes()));
+        }
         List<OtherFile> evicted =
                 neededBytes > limit || lesser.stream().anyMatch(Entry::isProvisional)
                         ? evict(lesser, neededBytes - limit, key, pieces)
@@ -204,7 +215,7 @@ final class StoreIndex {
         target.bytes = pieces.fileBytes();
         target.pinCount++;
         target.lastUse = ++useCounter;
-        target.unmanaged = priority == Priority.NONE;
+        target.unmanaged = priority == Priority.NONE && !target.isForCheck();
         return new Reserved(evicted);
     }
 
@@ -218,6 +229,7 @@ final class StoreIndex {
         candidates.forEach(entry -> shared.put(entry.key, entry.sharedBytes(successor)));
         Comparator<Entry> order =
                 Comparator.comparing((Entry entry) -> !entry.isSupersededBy(key, successor))
+                        .thenComparing(entry -> !entry.isForCheck())
                         .thenComparing(entry -> priority(entry.key))
                         // A model's small files are obtained before the shard that needs its
                         // provisional download.

@@ -16,6 +16,7 @@ import java.util.regex.Pattern;
 public record StoredKey(String modelId, String fileName) implements Comparable<StoredKey> {
     private static final Pattern SHARD_FILE_NAME =
             Pattern.compile("blocks-(\\d{1,5})-(\\d{1,5})\\.gguf");
+    private static final String CHECK_PREFIX = "check-";
     private static final Comparator<StoredKey> ORDER =
             Comparator.comparing(StoredKey::modelId).thenComparing(StoredKey::fileName);
 
@@ -36,6 +37,18 @@ public record StoredKey(String modelId, String fileName) implements Comparable<S
         Span span =
                 new Span(Integer.parseInt(matcher.group(1)), Integer.parseInt(matcher.group(2)));
         return Optional.of(new ShardKey(modelId, span));
+    }
+
+    /** A shard that serves only to check results. It evicts only its like, and is evicted first. */
+    public static StoredKey forCheck(String modelId, Span span) {
+        return new StoredKey(modelId, CHECK_PREFIX + shard(modelId, span).fileName());
+    }
+
+    /** Returns the layers that this file holds for checks; empty if it is another kind of file. */
+    Optional<ShardKey> checkShard() {
+        return fileName.startsWith(CHECK_PREFIX)
+                ? new StoredKey(modelId, fileName.substring(CHECK_PREFIX.length())).shard()
+                : Optional.empty();
     }
 
     public static StoredKey keyValues(String modelId) {

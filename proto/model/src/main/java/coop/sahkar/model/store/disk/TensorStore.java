@@ -145,6 +145,11 @@ public final class TensorStore implements TensorCatalog {
         return index.completeFiles().stream().flatMap(key -> key.shard().stream()).toList();
     }
 
+    /** Returns the complete files that are kept only for checks. */
+    public List<ShardKey> checkShards() {
+        return index.completeFiles().stream().flatMap(key -> key.checkShard().stream()).toList();
+    }
+
     /** A cleanup program or the donor may delete files at any time. */
     private void forgetDeletedFiles() {
         for (StoredKey key : index.completeFiles()) {

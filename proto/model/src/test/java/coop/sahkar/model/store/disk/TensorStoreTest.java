@@ -117,6 +117,32 @@ class TensorStoreTest {
     }
 
     @Test
+    void aFileForChecksEvictsOnlyItsLikeAndGoesFirst() throws Exception {
+        TensorStore store =
+                TensorStore.open(directory, 2 * file.layout().fileBytes(), TestDefaults.TIME);
+        obtain(store).close();
+        for (int layer = 2; layer < 4; layer++) {
+            obtain(
+                            store,
+                            StoredKey.forCheck(Pieces.MODEL, new Span(layer, layer + 1)),
+                            file.layout(),
+                            source)
+                    .close();
+        }
+        assertThat(store.checkShards()).extracting(ShardKey::span).containsExactly(new Span(3, 4));
+        obtain(store, StoredKey.shard(Pieces.MODEL, new Span(4, 6)), file.layout(), source).close();
+        assertThat(store.checkShards()).isEmpty();
+        assertThatThrownBy(() ->
+                        obtain(
+                                store,
+                                StoredKey.forCheck(Pieces.MODEL, new Span(2, 3)),
+                                file.layout(),
+                                source))
+                .hasMessageContaining("--disk");
+        assertThat(store.shards()).hasSize(2);
+    }
+
+    @Test
     void aProvisionalDownloadEvictsNoVerifiedFile() throws Exception {
         TensorStore store =
                 TensorStore.open(directory, file.layout().fileBytes(), TestDefaults.TIME);

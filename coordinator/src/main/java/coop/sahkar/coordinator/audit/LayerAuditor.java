@@ -1,0 +1,409 @@
+package coop.sahkar.coordinator.audit;
+
+import coop.sahkar.coordinator.audit.LayerCheck.Verdict;
+import coop.sahkar.coordinator.audit.LayerCheck.Witness;
+import coop.sahkar.coordinator.liveness.CheckBoard;
+import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ShardKey;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.WorkerStandings;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.governance.ledger.AccountName;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.random.RandomGenerator;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Has witnesses check the workers, and quarantines and readmits them. A worker with shards is
+ * checked through one of them. One on probation or in quarantine has none, and computes layers on
+ * its CPU as a witness does.
+ *
+ * <p>Deterministic: no threads, clock or log. It belongs to one term of a leader. Quarantines and
+ * the placement are replicated; losing the rest costs only further checks.
+ */
+public final class LayerAuditor {
+    private static final Logger LOG = LoggerFactory.getLogger(LayerAuditor.class);
+
+    /** Checks of serving shards and of other workers each have this many places. */
+    private static final int MAX_OPEN_CHECKS = 32;
+
+    /** A task may take this long, plus the download of its layers over a slow link. */
+    private static final long TASK_MILLIS = 10 * 60_000;
+
+    private static final long SLOW_BYTES_PER_MILLI = 500;
+    private static final int PASSES_TO_RETURN = 3;
+
+    /**
+     * After a setback, or a task that it has declined, a worker waits up to this many intervals.
+     */
+    private static final int MAX_RETRY_INTERVALS = 8;
+
+    private static final String SELF_TEST = "a self-test";
+
+    private final Liveness liveness;
+    private final CheckBoard board;
+    private final AuditCounts counts;
+    private final RandomGenerator random;
+    private final Map<String, CheckedWorker> workers = new TreeMap<>();
+    private final AccountTrust trust = new AccountTrust();
+    private final WitnessSelector selector;
+
+    /** By the subject's id. */
+    private final SortedMap<String, LayerCheck> checks = new TreeMap<>();
+
+    private final List<Pending> pending = new ArrayList<>();
+    private final List<Command> commands = new ArrayList<>();
+    private PoolState state = PoolState.EMPTY;
+    private long now;
+    private long unixMillis;
+    private long interval;
+
+    private record Pending(
+            CheckedWorker worker, LayerCheck check, CheckBoard.Task task, long deadlineMillis) {}
+
+    public LayerAuditor(Liveness liveness, AuditCounts counts, RandomGenerator random) {
+        this.liveness = liveness;
+        this.board = liveness.checks();
+        this.counts = counts;
+        this.random = random;
+        this.selector = new WitnessSelector(workers, trust, board, random);
+    }
+
+    /** Reads the board, posts the next tasks there, and returns the commands to propose. */
+    public List<Command> tick(PoolState newState, long newUnixMillis) {
+        state = newState;
+        now = liveness.clockMillis();
+        unixMillis = newUnixMillis;
+        interval = state.policy().auditIntervalMillis();
+        commands.clear();
+        observe();
+        selector.update(state, now);
+        board.takeSelfTestFailures()
+                .forEach((id, finding) ->
+                        quarantine(
+                                id,
+                                finding.startsWith(SELF_TEST) ? finding : SELF_TEST + " failed"));
+        pending.removeIf(this::collect);
+        checks.values().removeIf(this::advance);
+        startChecks();
+        Map<String, List<CheckBoard.Task>> tasks = new TreeMap<>();
+        pending.forEach(one ->
+                tasks.computeIfAbsent(one.worker().id, _ -> new ArrayList<>()).add(one.task()));
+        Map<String, CheckBoard.Findings> findings = new TreeMap<>();
+        workers.forEach((id, worker) ->
+                findings.put(
+                        id,
+                        worker.findings(checks.containsKey(id) && checks.get(id).hasAccuser())));
+        board.post(new CheckBoard.Posted(tasks, findings), state.workers().keySet());
+        return List.copyOf(commands);
+    }
+
+    private void observe() {
+        WorkerStandings standings = liveness.standings(state);
+        workers.keySet().retainAll(state.workers().keySet());
+        liveness.snapshot()
+                .forEach((id, presence) -> {
+                    WorkerRecord record = state.workers().get(id);
+                    if (record == null) {
+                        return;
+                    }
+                    CheckedWorker worker =
+                            workers.computeIfAbsent(id, _ -> new CheckedWorker(presence));
+                    worker.observe(presence, now);
+                    worker.account =
+                            standings
+                                    .owner(id)
+                                    .orElse("unproven/" + AccountName.ofWorker(id, record.owner()));
+                    worker.stranger = standings.isStranger(id);
+                    boolean quarantined = standings.quarantine(id).isPresent();
+                    if (quarantined && !worker.quarantined) {
+                        worker.onQuarantined();
+                        trust.onQuarantined(worker.account, now, interval);
+                        abandon(id);
+                    } else if (!quarantined && worker.quarantined) {
+                        worker.returned = true;
+                        worker.nextTestimonyMillis = now;
+                    }
+                    worker.quarantined = quarantined;
+                    worker.cleared =
+                            !quarantined
+                                    && (worker.cleared
+                                            || worker.returned
+                                            || !state.placement().of(id).isEmpty());
+                });
+    }
+
+    private void abandon(String subject) {
+        checks.remove(subject);
+        pending.removeIf(one -> one.check().subject.equals(subject));
+    }
+
+    /** Takes a task's result; returns true if the task has ended. */
+    private boolean collect(Pending one) {
+        CheckedWorker worker = one.worker();
+        LayerCheck check = one.check();
+        boolean isSubject = worker.id.equals(check.subject);
+        CheckBoard.Result result = board.result(one.task().id()).orElse(null);
+        if (result instanceof CheckBoard.Computed computed) {
+            if (isSubject) {
+                check.onClaim(computed);
+            } else {
+                check.onVote(worker.id, computed.fingerprints());
+            }
+            return true;
+        }
+        if (result == null
+                && now < one.deadlineMillis()
+                && worker.isAvailable()
+                && workers.containsKey(worker.id)) {
+            return false;
+        }
+        String reason =
+                result instanceof CheckBoard.Declined(String text) ? text : "no result came";
+        check.problem = isSubject ? reason : "witness %s: %s".formatted(worker.id, reason);
+        if (!isSubject && worker.isAvailable()) {
+            worker.nextTestimonyMillis =
+                    now
+                            + interval
+                                    * (result == null
+                                            ? AccountTrust.MAX_INTERVALS
+                                            : MAX_RETRY_INTERVALS);
+        }
+        return true;
+    }
+
+    /** Asks the witnesses that a check lacks, or concludes it; returns true if it has ended. */
+    private boolean advance(LayerCheck check) {
+        CheckedWorker subject = workers.get(check.subject);
+        if (pending.stream().anyMatch(one -> one.check() == check)) {
+            return false;
+        }
+        if (subject == null) {
+            return true;
+        }
+        Optional<Verdict> verdict = check.verdict(false);
+        if (verdict.isEmpty() && askWitnesses(subject, check)) {
+            return false;
+        }
+        conclude(subject, check, verdict.or(() -> check.verdict(true)).orElseThrow());
+        return true;
+    }
+
+    /** Returns false if no witness is left to ask, now or once it is free. */
+    private boolean askWitnesses(CheckedWorker subject, LayerCheck check) {
+        for (int asked = 0, missing = check.missingWitnesses(); asked < missing; asked++) {
+            Map<String, HeldShard> busy = busy();
+            Witness witness = selector.next(subject, check, busy).orElse(null);
+            if (witness == null || busy.containsKey(witness.workerId())) {
+                return witness != null || asked > 0;
+            }
+            check.onAsked(witness);
+            assign(Objects.requireNonNull(workers.get(witness.workerId())), check, null);
+        }
+        return true;
+    }
+
+    /** A worker obtains and computes one check's layers at a time. */
+    private Map<String, HeldShard> busy() {
+        Map<String, HeldShard> busy = new TreeMap<>();
+        pending.stream()
+                .filter(one -> one.task().shard() == null)
+                .forEach(one -> busy.put(one.worker().id, one.task().layers()));
+        return busy;
+    }
+
+    private void assign(CheckedWorker worker, LayerCheck check, @Nullable Span shard) {
+        long downloadMillis = 0;
+        if (shard == null) {
+            selector.charge(worker, check.layers());
+            downloadMillis = selector.bytes(check.layers()) / SLOW_BYTES_PER_MILLI;
+        }
+        CheckBoard.Task task =
+                new CheckBoard.Task(
+                        random.nextLong(), check.layers(), shard, check.seed, check.input());
+        pending.add(new Pending(worker, check, task, now + TASK_MILLIS + downloadMillis));
+    }
+
+    /** A check that can start; without a shard, one of the worker's CPU. */
+    private record Due(CheckedWorker worker, @Nullable ShardStatus shard, long sinceMillis) {}
+
+    private void startChecks() {
+        List<Due> due =
+                workers.values().stream()
+                        .filter(worker ->
+                                worker.isAvailable()
+                                        && now >= worker.nextCheckMillis
+                                        && !checks.containsKey(worker.id))
+                        .flatMap(worker -> nextCheck(worker).stream())
+                        .filter(next -> next.sinceMillis() <= now)
+                        .sorted(Comparator.comparingLong(Due::sinceMillis))
+                        .toList();
+        for (Due next : due) {
+            boolean onCpu = next.shard() == null;
+            if (checks.values().stream().filter(check -> (check.shard == null) == onCpu).count()
+                            < MAX_OPEN_CHECKS
+                    && !(onCpu && busy().containsKey(next.worker().id))) {
+                start(next.worker(), next.shard());
+            }
+        }
+    }
+
+    private Optional<Due> nextCheck(CheckedWorker worker) {
+        if (worker.quarantined
+                || (!worker.cleared && liveness.isOnProbation(state, worker.presence))) {
+            return Optional.of(
+                    new Due(
+                            worker,
+                            null,
+                            Math.max(
+                                    worker.nextCheckMillis,
+                                    trust.waitsUntilMillis(worker.account))));
+        }
+        return worker.serving().stream()
+                .map(shard -> new Due(worker, shard, worker.dueMillis(shard, trust, interval)))
+                .min(Comparator.comparingLong(Due::sinceMillis))
+                .or(() ->
+                        Optional.of(new Due(worker, null, worker.nextCheckMillis))
+                                .filter(_ -> worker.suspected));
+    }
+
+    private void start(CheckedWorker worker, @Nullable ShardStatus shard) {
+        Optional<HeldShard> layers =
+                shard == null ? selector.layersFor(worker) : selector.layersOf(worker, shard);
+        if (layers.isPresent() && selector.candidates(worker, layers.get()).findAny().isPresent()) {
+            // A quarantine only goes on, so two witnesses are enough.
+            LayerCheck check =
+                    new LayerCheck(
+                            worker.id,
+                            layers.get(),
+                            shard == null ? null : shard.span(),
+                            random.nextLong(),
+                            worker.quarantined ? 2 : selector.quorum(),
+                            selector.isTrusted(worker));
+            checks.put(worker.id, check);
+            assign(worker, check, check.shard);
+        } else if (shard != null || !state.models().isEmpty()) {
+            withoutWitness(worker);
+        }
+    }
+
+    /** No other worker can judge this one, so its own self-test has to. */
+    private void withoutWitness(CheckedWorker worker) {
+        worker.nextCheckMillis = now + interval;
+        Exclusion exclusion = state.members().excluded().get(worker.id);
+        if (exclusion == null) {
+            worker.cleared |= worker.dispute.isEmpty();
+        } else if (exclusion
+                .reason()
+                .startsWith(Exclusion.quarantine(worker.id, SELF_TEST, 0).reason())) {
+            commands.add(new Command.ReadmitWorker(worker.id));
+        }
+    }
+
+    private void conclude(CheckedWorker worker, LayerCheck check, Verdict verdict) {
+        LOG.debug("check of {} in {}: {} {}", worker.id, check.layers(), verdict, check.problem);
+        check.outvoted(verdict).stream()
+                .map(workers::get)
+                .filter(Objects::nonNull)
+                .forEach(this::onWrongTestimony);
+        worker.suspected = false;
+        worker.setbacks = verdict == Verdict.PASSED ? 0 : worker.setbacks + 1;
+        worker.passes = verdict == Verdict.PASSED ? worker.passes + 1 : 0;
+        worker.nextCheckMillis =
+                now
+                        + interval
+                                * Math.clamp(
+                                        worker.setbacks,
+                                        worker.quarantined ? 1 : 0,
+                                        MAX_RETRY_INTERVALS);
+        if (check.shard != null
+                && (verdict != Verdict.UNDECIDED || worker.setbacks >= MAX_RETRY_INTERVALS)) {
+            worker.onChecked(new ShardKey(check.layers().modelId(), check.shard), now);
+        }
+        switch (verdict) {
+            case PASSED -> onPassed(worker, check);
+            case FAULTY -> {
+                counts.record(worker.id, new TrialResult.Outvoted());
+                worker.recheck = check.layers();
+                if (worker.stranger || Auditor.mayExclude(state)) {
+                    quarantine(worker.id, check.finding());
+                } else {
+                    onDispute(worker, check, "a quarter of the workers are excluded already");
+                }
+            }
+            case DISPUTED -> {
+                counts.record(worker.id, new TrialResult.Inconclusive(check.finding()));
+                onDispute(worker, check, "too few other workers can confirm that");
+            }
+            case UNDECIDED -> {
+                counts.record(worker.id, new TrialResult.Inconclusive(check.problem));
+                if (check.hasClaim() && check.shard == null) {
+                    withoutWitness(worker);
+                }
+            }
+        }
+    }
+
+    private void onPassed(CheckedWorker worker, LayerCheck check) {
+        counts.record(worker.id, new TrialResult.Agreed());
+        worker.dispute = "";
+        if (worker.quarantined) {
+            if (worker.passes >= PASSES_TO_RETURN) {
+
+                commands.add(new Command.ReadmitWorker(worker.id));
+            }
+            return;
+        }
+        trust.onPassed(worker.account);
+        worker.cleared = true;
+        if (check.shard != null) {
+            worker.recheck = null;
+            worker.confirm(check.layers());
+        }
+    }
+
+    private void onDispute(CheckedWorker worker, LayerCheck check, String obstacle) {
+        worker.recheck = check.layers();
+        trust.onDoubt(worker.account);
+        if (!worker.quarantined) {
+            if (worker.dispute.isEmpty()) {
+                LOG.warn(
+                        "{} may compute wrong results: {}, but {}",
+                        worker.id,
+                        check.finding(),
+                        obstacle);
+            }
+            worker.dispute = check.finding() + ", but " + obstacle;
+        }
+    }
+
+    private void onWrongTestimony(CheckedWorker witness) {
+        witness.suspected = true;
+        witness.nextTestimonyMillis =
+                now
+                        + AccountTrust.penalty(
+                                AccountTrust.MAX_INTERVALS * interval, ++witness.wrongTestimonies);
+        trust.onDoubt(witness.account);
+    }
+
+    private void quarantine(String workerId, String finding) {
+        if (workers.containsKey(workerId) && !state.members().excluded().containsKey(workerId)) {
+            commands.add(
+                    new Command.ExcludeWorker(Exclusion.quarantine(workerId, finding, unixMillis)));
+        }
+    }
+}

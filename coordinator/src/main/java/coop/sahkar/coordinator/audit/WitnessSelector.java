@@ -1,0 +1,236 @@
+package coop.sahkar.coordinator.audit;
+
+import coop.sahkar.coordinator.audit.LayerCheck.Witness;
+import coop.sahkar.coordinator.liveness.CheckBoard;
+import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.random.RandomGenerator;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/**
+ * Chooses the layers of a check and its witnesses. A layer of a large model takes minutes to
+ * download, so witnesses keep theirs, and other layers are tried only within a daily budget. Pure.
+ */
+final class WitnessSelector {
+    /** Witnesses may download one part in this many of the placed weights per day. */
+    private static final int BYTES_PER_DOWNLOAD = 100;
+
+    private static final long MIN_DAILY_BYTES = 256L << 20;
+
+    /** Larger layers are never witnessed. */
+    private static final long MAX_UNIT_BYTES = 8L << 30;
+
+    private static final long DAY_MILLIS = TimeUnit.DAYS.toMillis(1);
+
+    /**
+     * A conviction takes two witnesses, and one more per this many workers, since false witnesses
+     * may collude.
+     */
+    private static final int WORKERS_PER_WITNESS = 10;
+
+    private static final int MAX_QUORUM = 5;
+
+    private final Map<String, CheckedWorker> workers;
+    private final AccountTrust trust;
+    private final CheckBoard board;
+    private final RandomGenerator random;
+    private PoolState state = PoolState.EMPTY;
+    private long nowMillis = Long.MIN_VALUE;
+    private double budgetBytes = MIN_DAILY_BYTES;
+
+    /**
+     * @param workers a live view of the leader's records, by worker id
+     */
+    WitnessSelector(
+            Map<String, CheckedWorker> workers,
+            AccountTrust trust,
+            CheckBoard board,
+            RandomGenerator random) {
+        this.workers = workers;
+        this.trust = trust;
+        this.board = board;
+        this.random = random;
+    }
+
+    void update(PoolState newState, long newMillis) {
+        state = newState;
+        double placedBytes =
+                state.placement().assignments().values().stream()
+                        .flatMap(List::stream)
+                        .mapToLong(shard -> bytes(new HeldShard(shard.modelId(), shard.span())))
+                        .sum();
+        double daily = Math.max(MIN_DAILY_BYTES, placedBytes / BYTES_PER_DOWNLOAD);
+        long elapsed = nowMillis == Long.MIN_VALUE ? 0 : newMillis - nowMillis;
+        budgetBytes = Math.min(daily, budgetBytes + daily * elapsed / DAY_MILLIS);
+        nowMillis = newMillis;
+    }
+
+    long bytes(HeldShard layers) {
+        ModelRecord model = state.models().get(layers.modelId());
+        return model == null || layers.span().end() > model.manifest().blockCount()
+                ? 0
+                : model.footprint().weightBytes(layers.span());
+    }
+
+    int quorum() {
+        long available = workers.values().stream().filter(CheckedWorker::isAvailable).count();
+        return Math.clamp(2 + (available - 1) / WORKERS_PER_WITNESS, 2, MAX_QUORUM);
+    }
+
+    boolean isTrusted(CheckedWorker worker) {
+        return !worker.stranger || trust.isTrusted(worker.account);
+    }
+
+    /**
+     * Chooses layers of a serving shard: new ones if they are free or the budget allows, else those
+     * that a witness has.
+     */
+    Optional<HeldShard> layersOf(CheckedWorker subject, ShardStatus shard) {
+        List<HeldShard> units =
+                new ArrayList<>(
+                        units(shard.modelId())
+                                .filter(unit -> contains(shard.span(), unit.span()))
+                                .toList());
+        Collections.shuffle(units, random);
+        boolean mayDownload = budgetBytes > 0;
+        return units.stream()
+                .filter(unit -> candidates(subject, unit).findAny().isPresent())
+                .map(unit ->
+                        Map.entry(
+                                unit,
+                                mayDownload
+                                        || candidates(subject, unit)
+                                                .anyMatch(witness -> has(witness, unit))))
+                .min(
+                        Comparator.comparing((Map.Entry<HeldShard, Boolean> unit) ->
+                                        !unit.getKey().equals(subject.recheck))
+                                .thenComparing(unit -> !unit.getValue())
+                                .thenComparing(unit -> subject.isConfirmed(unit.getKey())))
+                .map(Map.Entry::getKey);
+    }
+
+    /**
+     * Chooses layers for a worker that serves none: if possible some that it has, or else the
+     * middle ones of the smallest model, which witnesses then have. Each setback moves on by a
+     * model.
+     */
+    Optional<HeldShard> layersFor(CheckedWorker subject) {
+        List<HeldShard> choices =
+                state.models().values().stream()
+                        .sorted(
+                                Comparator.comparing((ModelRecord model) ->
+                                                ModelTask.of(model.manifest())
+                                                        != ModelTask.GENERATION)
+                                        .thenComparingLong(model -> model.manifest().fileBytes()))
+                        .flatMap(model -> {
+                            List<HeldShard> units = units(model.id()).toList();
+                            return Stream.concat(
+                                            units.stream().filter(unit -> has(subject, unit)),
+                                            units.stream().skip(units.size() / 2))
+                                    .filter(unit -> canCompute(subject, unit))
+                                    .limit(1);
+                        })
+                        .toList();
+        return Optional.ofNullable(subject.recheck)
+                .filter(layers -> canCompute(subject, layers))
+                .or(() ->
+                        choices.isEmpty()
+                                ? Optional.empty()
+                                : Optional.of(choices.get(subject.setbacks % choices.size())));
+    }
+
+    private Stream<HeldShard> units(String modelId) {
+        return Stream.ofNullable(state.models().get(modelId))
+                .flatMap(model -> {
+                    Cuts cuts = model.manifest().cuts();
+                    return IntStream.range(0, cuts.units())
+                            .mapToObj(unit -> new HeldShard(modelId, cuts.span(unit, unit + 1)));
+                });
+    }
+
+    /** A stranger's machines do not vouch for each other. */
+    Stream<CheckedWorker> candidates(CheckedWorker subject, HeldShard layers) {
+        return workers.values().stream()
+                .filter(worker ->
+                        !worker.id.equals(subject.id)
+                                && worker.isAvailable()
+                                && !worker.quarantined
+                                && nowMillis >= worker.nextTestimonyMillis
+                                && !(subject.stranger && worker.account.equals(subject.account))
+                                && canCompute(worker, layers));
+    }
+
+    private boolean canCompute(CheckedWorker worker, HeldShard layers) {
+        WorkerRecord record = state.workers().get(worker.id);
+        ModelRecord model = state.models().get(layers.modelId());
+        return record != null
+                && model != null
+                && record.release().atLeast(model.manifest().oldestRelease())
+                && bytes(layers)
+                        <= Math.min(
+                                MAX_UNIT_BYTES,
+                                record.memoryBytes() + worker.presence.gpus().bytes());
+    }
+
+    /**
+     * Returns the best witness that a check has not asked; it may be busy.
+     *
+     * @param busy by worker id, the layers that it is obtaining or computing
+     */
+    Optional<Witness> next(CheckedWorker subject, LayerCheck check, Map<String, HeldShard> busy) {
+        HeldShard layers = check.layers();
+        List<CheckedWorker> candidates =
+                new ArrayList<>(
+                        candidates(subject, layers)
+                                .filter(worker -> check.mayAsk(witness(worker)))
+                                .toList());
+        Collections.shuffle(candidates, random);
+        return candidates.stream()
+                .min(
+                        Comparator.comparing((CheckedWorker worker) ->
+                                        worker.account.equals(subject.account))
+                                .thenComparing(worker -> worker.stranger && !worker.cleared)
+                                .thenComparing(worker ->
+                                        !has(worker, layers) && !layers.equals(busy.get(worker.id)))
+                                .thenComparing(worker -> busy.containsKey(worker.id))
+                                .thenComparing(worker -> !isTrusted(worker)))
+                .map(this::witness);
+    }
+
+    private Witness witness(CheckedWorker worker) {
+        return new Witness(
+                worker.id,
+                worker.stranger ? worker.account : "worker/" + worker.id,
+                isTrusted(worker));
+    }
+
+    /** Charges a task's download. First checks and confirmations may overdraw the budget. */
+    void charge(CheckedWorker worker, HeldShard layers) {
+        budgetBytes -= has(worker, layers) ? 0 : bytes(layers);
+    }
+
+    private boolean has(CheckedWorker worker, HeldShard layers) {
+        return Stream.concat(board.files(worker.id).stream(), worker.presence.onDisk().stream())
+                .anyMatch(held ->
+                        held.modelId().equals(layers.modelId())
+                                && contains(held.span(), layers.span()));
+    }
+
+    private static boolean contains(Span outer, Span inner) {
+        return outer.first() <= inner.first() && inner.end() <= outer.end();
+    }
+}

@@ -1,0 +1,20 @@
+package coop.sahkar.deploy.lab.simulate;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class FaultyDonorSimulationTest {
+    /** One seed for each kind of bad donor. */
+    @ParameterizedTest
+    @CsvSource({"1, 3", "2, 1", "3, 3", "4, 3", "5, 0"})
+    void aTenthOfBadDonorsSpoilsFewAnswersAndNoHonestOneIsBlamed(long seed, int leastQuarantined) {
+        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(seed, 30, 3, _ -> {});
+        assertThat(report.meetsTargets()).as(report.text()).isTrue();
+        assertThat(report.answered()).as(report.text()).isGreaterThan(1_000);
+        assertThat(report.faultyQuarantined())
+                .as(report.text())
+                .isGreaterThanOrEqualTo(leastQuarantined);
+    }
+}
