@@ -26,7 +26,7 @@ public final class Fingerprints {
     public static final int ROWS = BATCH_ROWS + 5;
 
     /** A larger difference is a fault. docs/internals/audits.md has the measurements behind it. */
-    public static final double LIMIT = 0.3;
+    public static final double LIMIT = 0.2;
 
     private static final int BUCKETS = 128;
     private static final int FLOATS = ROWS * BUCKETS;

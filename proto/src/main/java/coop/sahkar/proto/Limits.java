@@ -35,6 +35,12 @@ public final class Limits {
     /** Bytes of one gRPC message between nodes: the largest frame and its envelope. */
     public static final int MAX_MESSAGE_BYTES = MAX_FRAME_BYTES + 1024 * 1024;
 
+    /**
+     * Bytes of the layers that a worker keeps on disk for checks; a larger split unit is never
+     * checked.
+     */
+    public static final long MAX_CHECK_BYTES = 8L << 30;
+
     /** Positions of one session. */
     public static final int MAX_POSITIONS = 1 << 20;
 

@@ -23,6 +23,8 @@ import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.random.RandomGenerator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -53,6 +55,12 @@ public final class LayerAuditor {
     private static final int MAX_RETRY_INTERVALS = 8;
 
     private static final String SELF_TEST = "a self-test";
+
+    /** A reason enters the public record, so a worker cannot choose its words. */
+    private static final Pattern SELF_TEST_FINDING =
+            Pattern.compile(
+                    SELF_TEST
+                            + " against (?:the CPU|its earlier results) found (?:NaN or infinite values|a difference of \\d{1,3} %) in layer \\d{1,4} of (.*)");
 
     private final Liveness liveness;
     private final CheckBoard board;
@@ -94,9 +102,7 @@ public final class LayerAuditor {
         selector.update(state, now);
         board.takeSelfTestFailures()
                 .forEach((id, finding) ->
-                        quarantine(
-                                id,
-                                finding.startsWith(SELF_TEST) ? finding : SELF_TEST + " failed"));
+                        quarantine(id, isWellFormed(finding) ? finding : SELF_TEST + " failed"));
         pending.removeIf(this::collect);
         checks.values().removeIf(this::advance);
         startChecks();
@@ -110,6 +116,11 @@ public final class LayerAuditor {
                         worker.findings(checks.containsKey(id) && checks.get(id).hasAccuser())));
         board.post(new CheckBoard.Posted(tasks, findings), state.workers().keySet());
         return List.copyOf(commands);
+    }
+
+    private boolean isWellFormed(String finding) {
+        Matcher matcher = SELF_TEST_FINDING.matcher(finding);
+        return matcher.matches() && !state.modelsNamed(matcher.group(1)).isEmpty();
     }
 
     private void observe() {

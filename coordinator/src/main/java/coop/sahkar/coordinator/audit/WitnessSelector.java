@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Cuts;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -30,9 +31,6 @@ final class WitnessSelector {
     private static final int BYTES_PER_DOWNLOAD = 100;
 
     private static final long MIN_DAILY_BYTES = 256L << 20;
-
-    /** Larger layers are never witnessed. */
-    private static final long MAX_UNIT_BYTES = 8L << 30;
 
     private static final long DAY_MILLIS = TimeUnit.DAYS.toMillis(1);
 
@@ -182,7 +180,7 @@ final class WitnessSelector {
                 && record.release().atLeast(model.manifest().oldestRelease())
                 && bytes(layers)
                         <= Math.min(
-                                MAX_UNIT_BYTES,
+                                Limits.MAX_CHECK_BYTES,
                                 record.memoryBytes() + worker.presence.gpus().bytes());
     }
 

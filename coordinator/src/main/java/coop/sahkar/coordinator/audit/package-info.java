@@ -1,7 +1,6 @@
 /**
- * Detects workers that compute wrong results, whether from faulty memory or on purpose. The same
- * prompt is sent, like any user request, to routes with and without one worker, and the outputs are
- * compared. The cause cannot be determined from outside, and does not matter.
+ * Detects workers that compute wrong results. Witnesses recompute single layers of a worker's
+ * shards; for older workers, the outputs of routes with and without them are compared.
  */
 @NullMarked
 package coop.sahkar.coordinator.audit;

@@ -120,11 +120,13 @@ public final class Liveness {
     }
 
     /**
-     * True if a worker gets no layers before it has passed a check. One that has layers has passed.
+     * True if a worker gets no layers before it has passed a check. One that has layers has passed,
+     * and without a model there is no check.
      */
     public boolean isOnProbation(PoolState state, WorkerPresence worker) {
         String id = worker.workerId();
         return state.auditsWorkers()
+                && !state.models().isEmpty()
                 && worker.traits().has(Capability.LAYER_CHECKS)
                 && state.placement().of(id).isEmpty()
                 && !checks.findings(id).cleared()

@@ -13,7 +13,6 @@ import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
-import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -47,8 +46,6 @@ class AuditIT {
 
     /** Holds the tail's third of SmolLM2-135M. */
     private static final String REAL_MEMORY = "158M";
-
-    private static final Duration MAX_DETECTION = Duration.ofMinutes(10);
 
     @TempDir private Path scratch = Path.of("");
 
@@ -92,21 +89,8 @@ class AuditIT {
                     .as("the tail has cached wrong rows")
                     .isPositive();
             pool.run("policy", "set", FAST_CHECKS);
-            awaitQuarantine(pool, faulty, TestDefaults.HANG);
-            assertThat(pool.statusOf(faulty).getExcluded())
-                    .matches(
-                            "quarantined after .* found a difference of \\d+ % in layer [23] of .*");
-            assertThat(pool.run("ledger", "statement", "commons"))
-                    .containsPattern("worker/" + faulty + " +exclusion");
-            await("the cause")
-                    .until(() ->
-                            pool.status().getModels(0).getState()
-                                    == ModelState.MODEL_STATE_UNAVAILABLE);
-            assertThat(pool.status().getModels(0).getExplanation())
-                    .contains("Worker " + faulty + " is quarantined after");
-            assertThat(pool.fails("doctor"))
-                    .contains("Worker " + faulty + " is quarantined after", "test the memory");
-            pool.node(faulty).awaitOutput("This worker is quarantined after");
+            awaitQuarantine(pool, faulty);
+            assertQuarantineIsShown(pool, faulty);
 
             pool.startWorker("free");
             pool.awaitServed();
@@ -120,6 +104,22 @@ class AuditIT {
             pool.node(faulty).awaitOutput("The quarantine has ended");
             pool.awaitOneShardEach(STAGES + 1);
         }
+    }
+
+    private static void assertQuarantineIsShown(TestPool pool, String faulty) throws Exception {
+        assertThat(pool.statusOf(faulty).getExcluded())
+                .matches("quarantined after .* found a difference of \\d+ % in layer [23] of .*");
+        assertThat(pool.run("ledger", "statement", "commons"))
+                .containsPattern("worker/" + faulty + " +exclusion");
+        await("the cause")
+                .until(() ->
+                        pool.status().getModels(0).getState()
+                                == ModelState.MODEL_STATE_UNAVAILABLE);
+        assertThat(pool.status().getModels(0).getExplanation())
+                .contains("Worker " + faulty + " is quarantined after");
+        assertThat(pool.fails("doctor"))
+                .contains("Worker " + faulty + " is quarantined after", "test the memory");
+        pool.node(faulty).awaitOutput("This worker is quarantined after");
     }
 
     @Test
@@ -176,7 +176,7 @@ class AuditIT {
                 setMath(faulty, fault == Fault.NAN ? 'N' : 'W');
             }
             long startNanos = System.nanoTime();
-            awaitQuarantine(pool, faulty, MAX_DETECTION);
+            awaitQuarantine(pool, faulty);
             System.out.printf(
                     "%s in stage %d, %d s: %s%n",
                     fault,
@@ -229,9 +229,8 @@ class AuditIT {
     }
 
     /** Keeps the pool in use, since an idle one computes nothing. */
-    private static void awaitQuarantine(TestPool pool, String worker, Duration timeout) {
+    private static void awaitQuarantine(TestPool pool, String worker) {
         await("the quarantine of " + worker)
-                .atMost(timeout)
                 .pollInterval(Duration.ofSeconds(1))
                 .until(() -> {
                     boolean quarantined = pool.statusOf(worker).getQuarantined();

@@ -48,11 +48,12 @@ class WitnessIT {
                             .asString();
             var _ = startGuest(pool, "guest-1");
             pool.awaitPresent(2);
-            assertThat(pool.run("status")).containsPattern("guest-1 .* awaits a check");
 
             pool.publish(Distribution.bundledModel(), 1);
             pool.awaitOneShardEach(2);
-            assertThat(pool.status().getAudits().getAgreed()).isPositive();
+            assertThat(scratch.resolve("guest-1/worker/shards").resolve(pool.model()))
+                    .as("the layer of its first check")
+                    .isDirectoryContaining("glob:**/check-blocks-3-4.gguf");
             await("a check of its shard")
                     .until(() -> status(pool, "guest-1").getChecks().getCheckedCount() > 0);
 

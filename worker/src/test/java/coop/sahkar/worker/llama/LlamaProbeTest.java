@@ -119,7 +119,7 @@ class LlamaProbeTest {
                 .flatMap(type ->
                         Arrays.stream(Architecture.values())
                                 .filter(one ->
-                                        (CAMPAIGN || USUAL.contains(one))
+                                        isChosen(one)
                                                 && TestModels.preferred()
                                                         .isAtLeast(one.oldestRelease()))
                                 .map(one -> RandomModel.small(one, type, 1))
@@ -127,6 +127,13 @@ class LlamaProbeTest {
                                         model.experts() > 0 && type == TensorType.Q8_0
                                                 ? model.withExperts(32, 4)
                                                 : model));
+    }
+
+    private static boolean isChosen(Architecture architecture) {
+        String named = System.getProperty("sahkar.test.architectures", "");
+        return named.isEmpty()
+                ? CAMPAIGN || USUAL.contains(architecture)
+                : List.of(named.split(",")).contains(architecture.id());
     }
 
     @ParameterizedTest
@@ -174,13 +181,7 @@ class LlamaProbeTest {
                         compare(server, shard, span, manifest, units, seed)
                                 .forEach((unit, difference) -> {
                                     record(kind + ", " + server.name(), difference);
-                                    if (difference.share() > 0.08)
-                                        System.out.println(
-                                                "HIGH "
-                                                        + manifest.architecture()
-                                                        + manifest.quantization()
-                                                        + server.name()
-                                                        + difference);
+
                                     assertThat(difference.isFault())
                                             .as(
                                                     "%s in %s of %s: %s",

@@ -11,6 +11,8 @@ import coop.sahkar.worker.agent.control.AssignmentAdapter;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.StageException;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -33,9 +35,12 @@ final class CheckTasks {
     /** One as the subject of a check, and one as a witness. */
     private static final int MAX_TASKS = 2;
 
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(3);
+
     private final ShardProber prober;
     private final Supplier<List<HostedShard>> shards;
     private final Map<Long, Running> running = new TreeMap<>();
+    private final List<Thread> threads = new ArrayList<>();
 
     /** Shards with a layer that adds nothing, for which that layer has been reported. */
     private final Set<HostedShard> reportedIdleLayer =
@@ -69,16 +74,31 @@ final class CheckTasks {
 
     private Running start(CheckTask task, Consumer<CheckResult> results) {
         Running started = new Running(new Cancellation(), new CompletableFuture<>());
-        Thread.ofPlatform()
-                .name("check")
-                .daemon()
-                .start(() -> {
-                    CheckResult result =
-                            perform(task, started.cancellation()).setId(task.getId()).build();
-                    started.result().complete(result);
-                    results.accept(result);
-                });
+        Thread thread =
+                Thread.ofPlatform()
+                        .name("check")
+                        .daemon()
+                        .start(() -> {
+                            CheckResult result =
+                                    perform(task, started.cancellation())
+                                            .setId(task.getId())
+                                            .build();
+                            started.result().complete(result);
+                            results.accept(result);
+                        });
+        threads.removeIf(old -> !old.isAlive());
+        threads.add(thread);
         return started;
+    }
+
+    /**
+     * Cancels all tasks, and waits for a limited time until none writes to the disk or computes.
+     */
+    synchronized void close() throws InterruptedException {
+        set(List.of(), _ -> {});
+        for (Thread thread : threads) {
+            var _ = thread.join(CLOSE_TIMEOUT);
+        }
     }
 
     private CheckResult.Builder perform(CheckTask task, Cancellation cancellation) {

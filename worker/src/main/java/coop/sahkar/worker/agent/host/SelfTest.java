@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Fingerprints;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
@@ -59,6 +60,12 @@ public final class SelfTest {
 
     /** The samples are copied on the disk; beyond the first, they have no more bytes than this. */
     private static final long MAX_SAMPLE_BYTES = 2L << 30;
+
+    /**
+     * The same kernels round in the same way, so a repeated probe has a tighter limit than the
+     * CPU's.
+     */
+    private static final double BASELINE_LIMIT = 0.05;
 
     private static final int MAX_BASELINES = 16;
     private static final long SEED = 1;
@@ -119,13 +126,13 @@ public final class SelfTest {
     Optional<String> afterLoad(HostedShard shard, LayerProbe probe) {
         try {
             long startMillis = time.monotonicMillis();
-            Fingerprints first = prober.trace(probe, SEED, Set.of()).fingerprints();
+            Fingerprints first = probe(probe);
             long tookMillis = time.monotonicMillis() - startMillis;
             Fingerprints baseline = probe.usesGpu() ? first : cpuBaseline(shard, first);
             Optional<String> finding =
                     probe.usesGpu()
                             ? compareWithCpu(shard, probe, first, MAX_SAMPLES)
-                            : compare(shard.key(), first, baseline, "its earlier results");
+                            : compareWithBaseline(shard, first, baseline);
             if (finding.isEmpty()) {
                 lastTests.put(
                         shard, new LastTest(baseline, 0, startMillis, tookMillis, startMillis));
@@ -203,8 +210,8 @@ public final class SelfTest {
         Optional<String> finding = Optional.empty();
         try {
             // A single flipped bit does not recur, and is no reason to move layers for an hour.
-            if (compareWithBaseline(shard, probe, last).isPresent()) {
-                finding = compareWithBaseline(shard, probe, last);
+            if (compareWithBaseline(shard, probe(probe), last.baseline()).isPresent()) {
+                finding = compareWithBaseline(shard, probe(probe), last.baseline());
             }
         } catch (StageException | StageLostException e) {
             LOG.debug("{} was not tested: {}", shard.key().description(), e.getMessage());
@@ -229,13 +236,14 @@ public final class SelfTest {
         return finding;
     }
 
-    private Optional<String> compareWithBaseline(HostedShard shard, LayerProbe probe, LastTest last)
-            throws StageException {
-        return compare(
-                shard.key(),
-                prober.trace(probe, SEED, Set.of()).fingerprints(),
-                last.baseline(),
-                "its earlier results");
+    private Fingerprints probe(LayerProbe probe) throws StageException {
+        return prober.trace(probe, SEED, Set.of()).fingerprints();
+    }
+
+    private static Optional<String> compareWithBaseline(
+            HostedShard shard, Fingerprints actual, Fingerprints baseline) {
+        return finding(
+                shard.key(), actual.compare(baseline), BASELINE_LIMIT, "its earlier results");
     }
 
     private Optional<String> compareWithCpu(
@@ -254,10 +262,10 @@ public final class SelfTest {
                         prober.recompute(
                                 layers, SEED, trace.input(unit.first()), shard.cancellation);
                 Optional<String> finding =
-                        compare(
+                        finding(
                                 layers.key(),
-                                trace.fingerprints().of(unit, shard.key().span()),
-                                onCpu,
+                                trace.fingerprints().of(unit, shard.key().span()).compare(onCpu),
+                                Fingerprints.LIMIT,
                                 "the CPU");
                 if (finding.isPresent()) {
                     return finding;
@@ -294,6 +302,9 @@ public final class SelfTest {
                         layers.stream()
                                 .map(layer -> ShardProber.unitOf(fetched.manifest(), layer))
                                 .distinct()
+                                .filter(unit ->
+                                        fetched.footprint().weightBytes(unit)
+                                                <= Limits.MAX_CHECK_BYTES)
                                 .limit(count)
                                 .toList());
         while (units.size() > 1
@@ -304,10 +315,9 @@ public final class SelfTest {
         return units;
     }
 
-    private static Optional<String> compare(
-            ShardKey layers, Fingerprints actual, Fingerprints expected, String reference) {
-        Fingerprints.Difference difference = actual.compare(expected);
-        return difference.isFault()
+    private static Optional<String> finding(
+            ShardKey layers, Fingerprints.Difference difference, double limit, String reference) {
+        return difference.share() > limit
                 ? Optional.of(
                         "a self-test against %s found %s in layer %d of %s"
                                 .formatted(

@@ -655,7 +655,7 @@ public final class ShardHost implements AutoCloseable {
         post(() -> {
             handle(new ShardStateMachine.Stop());
             prefetcher.cancel();
-            checks.set(List.of(), _ -> {});
+
             all.addAll(hosted.values());
             hosted.clear();
             snapshot = List.of();
@@ -667,6 +667,7 @@ public final class ShardHost implements AutoCloseable {
                     TimeUnit.MILLISECONDS)) {
                 LOG.warn("the shard host did not stop in time");
             }
+            checks.close();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -264,21 +264,7 @@ class ShardHostTest {
         time.advance(Duration.ofMinutes(10));
         assertThat(loader.probes).as("an idle shard is tested only when it loads").hasValue(1);
 
-        List<RouteStage> route =
-                List.of(
-                        new RouteStage("w", "w.test:1", new Span(0, 2)),
-                        new RouteStage(
-                                "tail",
-                                "tail.test:1",
-                                new Span(2, Routes.even(1).getFirst().span().end())));
-        head(2).orElseThrow()
-                .start(
-                        Routes.start(
-                                Routes.ticket(1, 1, route, 64),
-                                1,
-                                new int[] {1, 2, 1},
-                                8,
-                                new RecordingSink()));
+        startGeneration();
         await("a test, its confirmation and two reloads")
                 .until(() -> {
                     time.advance(Duration.ofSeconds(1));
@@ -295,6 +281,24 @@ class ShardHostTest {
             return !host.servingShards().isEmpty();
         });
         assertThat(host.selfTestFailure()).isEmpty();
+    }
+
+    private void startGeneration() throws Exception {
+        List<RouteStage> route =
+                List.of(
+                        new RouteStage("w", "w.test:1", new Span(0, 2)),
+                        new RouteStage(
+                                "tail",
+                                "tail.test:1",
+                                new Span(2, Routes.even(1).getFirst().span().end())));
+        head(2).orElseThrow()
+                .start(
+                        Routes.start(
+                                Routes.ticket(1, 1, route, 64),
+                                1,
+                                new int[] {1, 2, 1},
+                                8,
+                                new RecordingSink()));
     }
 
     private boolean lastShardHasMtp() throws IOException {
@@ -375,22 +379,9 @@ class ShardHostTest {
                 };
         host.assign(want(1, key(0, 2)));
         awaitPhases(ShardPhase.SERVING);
-        List<RouteStage> route =
-                List.of(
-                        new RouteStage("w", "w.test:1", new Span(0, 2)),
-                        new RouteStage(
-                                "tail",
-                                "tail.test:1",
-                                new Span(2, Routes.even(1).getFirst().span().end())));
+
         try {
-            head(2).orElseThrow()
-                    .start(
-                            Routes.start(
-                                    Routes.ticket(1, 1, route, 64),
-                                    1,
-                                    new int[] {1, 2, 1},
-                                    8,
-                                    new RecordingSink()));
+            startGeneration();
             await().until(computing::isDone);
             host.assign(want(2));
             awaitPhases(ShardPhase.DRAINING);

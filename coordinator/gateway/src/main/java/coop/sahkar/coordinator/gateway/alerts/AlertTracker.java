@@ -9,6 +9,7 @@ import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.WorkerStatus;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
@@ -44,6 +45,9 @@ public final class AlertTracker {
     /** By name, since when a model's state differs from the reported one. */
     private final Map<String, Long> changedSinceMillis = new TreeMap<>();
 
+    /** By worker id, the quarantines and disputes that were reported and still hold. */
+    private final Map<String, String> reportedFaults = new TreeMap<>();
+
     private final Set<String> reportedProposals = new TreeSet<>();
     private final Map<String, Long> certificateReportedMillis = new TreeMap<>();
     private long sentAtMillis;
@@ -76,6 +80,7 @@ public final class AlertTracker {
             return Optional.empty();
         }
         List<String> lines = new ArrayList<>(modelLines(status, down, unixMillis));
+        lines.addAll(workerLines(status));
         reportedProposals.retainAll(openProposals.stream().map(Proposal::id).toList());
         for (Proposal proposal : openProposals) {
             if (proposal.openedAtMillis() >= startedAtMillis
@@ -144,6 +149,32 @@ public final class AlertTracker {
             } else {
                 reportedDown.add(name);
                 lines.add(outage(status, model));
+            }
+        }
+        return lines;
+    }
+
+    private List<String> workerLines(PoolStatus status) {
+        Map<String, String> previous = new TreeMap<>(reportedFaults);
+        reportedFaults.clear();
+        List<String> lines = new ArrayList<>();
+        for (WorkerStatus worker : status.getWorkersList()) {
+            if (worker.getQuarantined() || !worker.getChecks().getDispute().isEmpty()) {
+                String id = worker.getHello().getWorkerId();
+                String fault =
+                        worker.getQuarantined()
+                                ? "is quarantined for wrong results"
+                                : "may compute wrong results, and too few others can confirm that";
+                reportedFaults.put(id, fault);
+                if (!fault.equals(previous.get(id))) {
+                    lines.add(
+                            "%s %s; 'sahkar doctor' says what to do."
+                                    .formatted(
+                                            visibility == PageVisibility.NAMES
+                                                    ? "Worker " + id
+                                                    : "A worker",
+                                            fault));
+                }
             }
         }
         return lines;

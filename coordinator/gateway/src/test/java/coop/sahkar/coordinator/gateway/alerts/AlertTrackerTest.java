@@ -110,4 +110,21 @@ class AlertTrackerTest {
             assertThat(tracker.update(status.build(), List.of(), Map.of(), now)).isEmpty();
         }
     }
+
+    @Test
+    void aDisputeAndAQuarantineAreEachReportedOnce() {
+        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, now);
+        PoolStatus.Builder status = status(ModelState.MODEL_STATE_READY).toBuilder();
+        status.getWorkersBuilder(0).getChecksBuilder().setDispute("a witness found a difference");
+        List<String> messages = new ArrayList<>();
+        for (int i = 0; i < 20; i++, now += MINUTE) {
+            status.getWorkersBuilder(0).setQuarantined(i >= 10);
+            tracker.update(status.build(), List.of(), Map.of(), now).ifPresent(messages::add);
+        }
+        assertThat(messages)
+                .extracting(message -> message.split("[,;]", 2)[0])
+                .containsExactly(
+                        "A worker may compute wrong results",
+                        "A worker is quarantined for wrong results");
+    }
 }

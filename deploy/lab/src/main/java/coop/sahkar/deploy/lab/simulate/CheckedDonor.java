@@ -140,7 +140,7 @@ final class CheckedDonor {
         for (AssignedShard spec : assigned) {
             Shard shard = shards.computeIfAbsent(spec, _ -> fetch(spec.span()));
             if (!advance(shard, spec.span())) {
-                failure = "a self-test against its earlier results found a difference";
+                failure = "a self-test failed";
             }
             shard.requestsEndAtMillis.removeIf(end -> end <= now);
             statuses.add(

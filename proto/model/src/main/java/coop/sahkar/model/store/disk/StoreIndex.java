@@ -2,6 +2,7 @@ package coop.sahkar.model.store.disk;
 
 import coop.sahkar.model.store.piece.Piece;
 import coop.sahkar.model.store.piece.ShardKey;
+import coop.sahkar.proto.Limits;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -20,8 +21,6 @@ import org.jspecify.annotations.Nullable;
  * I/O. Thread-safe.
  */
 final class StoreIndex {
-    /** Files for checks take no more than this, unless a single one is larger. */
-    private static final long MAX_CHECK_BYTES = 8L << 30;
 
     private long maxBytes;
     private final Map<StoredKey, Entry> entries = new TreeMap<>();
@@ -205,7 +204,10 @@ final class StoreIndex {
         }
         long limit = minBytes <= diskBytes ? Math.min(maxBytes, diskBytes) : maxBytes;
         if (target.isForCheck()) {
-            limit = Math.min(limit, minBytes + Math.max(0, MAX_CHECK_BYTES - pieces.fileBytes()));
+            limit =
+                    Math.min(
+                            limit,
+                            minBytes + Math.max(0, Limits.MAX_CHECK_BYTES - pieces.fileBytes()));
         }
         List<OtherFile> evicted =
                 neededBytes > limit || lesser.stream().anyMatch(Entry::isProvisional)
