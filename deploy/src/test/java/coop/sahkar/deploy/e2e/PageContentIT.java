@@ -185,6 +185,10 @@ class PageContentIT extends InBrowser {
             assertThat(page.locator(".card .replication-bar").textContent())
                     .as("layers are numbered as in the coordinator's messages")
                     .contains("layers 0 to 3");
+            assertThat(page.locator(".card p").allTextContents())
+                    .contains(
+                            "Checked by another machine: layers 4 to 5.",
+                            "Never checked: layers 6 to 239.");
             assertThat(page.locator(".machines .relayed").textContent()).isEqualTo("relayed");
             assertThat(page.locator(".y-axis span").allTextContents())
                     .containsExactly("800", "400", "0");
@@ -309,27 +313,19 @@ class PageContentIT extends InBrowser {
         summary.put(
                 "models",
                 List.of(
-                        Map.of(
-                                "id",
-                                name + "@1",
-                                "name",
-                                name,
-                                "ready",
-                                true,
-                                "state",
-                                "ready",
-                                "file_bytes",
-                                1,
-                                "context_length",
-                                1,
-                                "block_count",
-                                240,
-                                "holders",
-                                manySpans(),
-                                "explanation",
-                                name,
-                                "withdrawn_at",
-                                0)));
+                        Map.ofEntries(
+                                Map.entry("id", name + "@1"),
+                                Map.entry("name", name),
+                                Map.entry("ready", true),
+                                Map.entry("state", "ready"),
+                                Map.entry("file_bytes", 1),
+                                Map.entry("context_length", 1),
+                                Map.entry("block_count", 240),
+                                Map.entry("holders", manySpans()),
+                                Map.entry("checked", List.of(List.of(4, 6))),
+                                Map.entry("unchecked", List.of(List.of(6, 240))),
+                                Map.entry("explanation", name),
+                                Map.entry("withdrawn_at", 0))));
         summary.put(
                 "events",
                 List.of(Map.of("at", 1, "what", "joined", "names", List.of(name), "count", 1)));
