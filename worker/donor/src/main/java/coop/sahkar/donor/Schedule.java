@@ -40,7 +40,8 @@ public final class Schedule {
             "(mon|tue|wed|thu|fri|sat|sun)(?:s|r|rs|days?|sdays?|nesdays?|rsdays?|urdays?)?\\b\\.?";
     private static final Pattern TIMES = Pattern.compile(TIME + "\\s*-\\s*" + TIME);
     private static final Pattern DAYS = Pattern.compile(DAY + "(?:\\s*-\\s*" + DAY + ")?");
-    private static final Pattern FILLER = Pattern.compile("[\\s:=&+]+|(?:and|on|from)\\b");
+    private static final Pattern FILLER = Pattern.compile("[\\s:=]+|(?:on|from)\\b");
+    private static final Pattern SEPARATOR = Pattern.compile(",|[&+]|\\b(?:and|or|plus)\\b");
     private static final Map<String, String> SYNONYMS =
             Map.of(
                     "\\p{Pd}|\\b(to|until|till|through)\\b", "-",
@@ -57,6 +58,12 @@ public final class Schedule {
         final Set<DayOfWeek> days = EnumSet.noneOf(DayOfWeek.class);
         final List<Hours> hours = new ArrayList<>();
 
+        boolean joinsWholeWeek;
+
+        boolean isAllDay() {
+            return hours.equals(List.of(Hours.ALL_DAY));
+        }
+
         boolean isComplete() {
             return !days.isEmpty() && !hours.isEmpty();
         }
@@ -64,12 +71,13 @@ public final class Schedule {
         void add(Rule other) {
             days.addAll(other.days);
             hours.addAll(other.hours);
+            joinsWholeWeek |= other.joinsWholeWeek;
         }
 
         @Override
         public String toString() {
             String times =
-                    hours.isEmpty() || hours.equals(List.of(Hours.ALL_DAY))
+                    hours.isEmpty() || isAllDay()
                             ? "all day"
                             : hours.stream().map(Hours::toString).collect(Collectors.joining(", "));
             String names =
@@ -138,23 +146,41 @@ public final class Schedule {
     }
 
     /**
-     * Days and hours without a comma between them belong together. What stands alone between commas
-     * continues a neighbour's list, or else is a rule of its own.
+     * Days and hours without a comma or an "and" between them belong together. What stands alone
+     * between those continues a neighbour's list, or else is a rule of its own.
      */
     private static List<Rule> parseRules(String text) {
         List<List<Rule>> clauses = new ArrayList<>();
-        for (String part : text.split(",", -1)) {
+        List<String> parts = List.of(SEPARATOR.splitWithDelimiters(text, -1));
+        boolean afterAnd = false;
+        for (String part : parts) {
+            if (SEPARATOR.matcher(part).matches()) {
+                afterAnd |= !part.equals(",");
+                continue;
+            }
             List<Rule> items = parseItems(part);
             List<Rule> before = clauses.isEmpty() ? List.of() : clauses.getLast();
             boolean continues =
                     !before.isEmpty()
                             && !items.isEmpty()
                             && (before.size() == 1 || items.size() == 1)
-                            && before.getLast().days.isEmpty() == items.getFirst().days.isEmpty();
-            // In "Mon, 22-7", the days have no other hours.
+                            && before.getLast().days.isEmpty() == items.getFirst().days.isEmpty()
+                            && !before.getLast().isAllDay()
+                            && !items.getFirst().isAllDay();
+            // In "Mon, 22-7", the days have no other hours. "Mon and 22-7" adds two rules.
             boolean completes =
-                    before.size() == 1 && items.size() == 1 && before.getFirst().hours.isEmpty();
+                    !afterAnd
+                            && before.size() == 1
+                            && items.size() == 1
+                            && before.getFirst().hours.isEmpty();
             if (continues) {
+                // In "22-7 on weekdays and weekends", the weekends were hardly named for the same
+                // hours.
+                before.getLast().joinsWholeWeek =
+                        afterAnd
+                                && before.getLast().days.size() + items.getFirst().days.size()
+                                        == DayOfWeek.values().length
+                                && items.getFirst().days.size() > 1;
                 before.getLast().add(items.removeFirst());
             }
             if (continues || completes) {
@@ -162,6 +188,7 @@ public final class Schedule {
             } else if (!items.isEmpty()) {
                 clauses.add(items);
             }
+            afterAnd &= part.isBlank();
         }
         List<Rule> rules = new ArrayList<>();
         for (List<Rule> items : clauses) {
@@ -207,11 +234,18 @@ public final class Schedule {
     }
 
     /**
-     * Refuses hours such as {@code 9-5}.
+     * Refuses hours such as {@code 9-5}, or {@code 22-7 on weekdays and weekends}.
      *
      * @throws IllegalArgumentException with both ways to write them
      */
     void requireOneMeaning() {
+        for (Rule rule : rules) {
+            if (rule.joinsWholeWeek && !rule.hours.isEmpty() && !rule.isAllDay()) {
+                throw new IllegalArgumentException(
+                        "these hours may be for some days or for all; write '%s', or separate the days, as in 'weekdays 10pm-7am; weekends'"
+                                .formatted(rule));
+            }
+        }
         rules.stream()
                 .flatMap(rule -> rule.hours.stream())
                 .filter(Hours::ambiguous)

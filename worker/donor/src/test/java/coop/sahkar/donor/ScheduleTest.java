@@ -60,6 +60,12 @@ class ScheduleTest {
                     weekends all day, 22-7 Mon, Tue  | Sat,Sun all day; Mon,Tue 22:00-07:00
                     Mon 18-8, Sat, Sun 10-14         | Mon 18:00-08:00; Sat,Sun 10:00-14:00
                     Mon, 22-7                        | Mon 22:00-07:00
+                    10pm-7am and weekends            | daily 22:00-07:00; Sat,Sun all day
+                    weekends & 22-7                  | Sat,Sun all day; daily 22:00-07:00
+                    22-7, and Sundays                | daily 22:00-07:00; Sun all day
+                    22-7 plus all day on weekends    | daily 22:00-07:00; Sat,Sun all day
+                    0-6 and 12:30pm-2pm              | daily 00:00-06:00, 12:30-14:00
+                    Sat and Sun 10-18                | Sat,Sun 10:00-18:00
                     Wednesday: 1am-3am               | Wed 01:00-03:00
                     """)
     void readsHoursAsPeopleTypeThem(String typed, String meaning) {
@@ -122,6 +128,8 @@ class ScheduleTest {
             throws IOException {
         assertThatThrownBy(() -> Controls.NONE.with(Limit.HOURS, "Mon-Fri 9-5"))
                 .hasMessageContaining("write 9am-5pm or 9pm-5am");
+        assertThatThrownBy(() -> Controls.NONE.with(Limit.HOURS, "22-7 on weekdays and weekends"))
+                .hasMessageContaining("for some days or for all");
         assertThatThrownBy(() -> Controls.NONE.with(Limit.HOURS, "12-6"))
                 .hasMessageContaining("write 12pm-6pm or 12am-6am");
         assertThatThrownBy(() -> Controls.NONE.with(Limit.MEMORY, "1.500M"))
