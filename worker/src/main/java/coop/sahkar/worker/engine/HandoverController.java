@@ -147,6 +147,7 @@ final class HandoverController {
         }
         handover.requesting = false;
         if (!(result instanceof RerouteResult.Found(SealedTicket next))
+                || !next.ticket().head().workerId().equals(session.self().workerId())
                 || next.ticket().stages().stream()
                         .anyMatch(stage -> handover.leaving.contains(stage.workerId()))) {
             reply(session, handover.leaving, false); // there is no successor to wait for
