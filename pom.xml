@@ -82,6 +82,8 @@
         <acme4j.version>4.0.0</acme4j.version>
         <commons-compress.version>1.28.0</commons-compress.version>
         <twelvemonkeys.version>3.15.0</twelvemonkeys.version>
+        <jsonschema-generator.version>5.0.0</jsonschema-generator.version>
+        <jmdns.version>3.6.5</jmdns.version>
         <zxing.version>3.5.4</zxing.version>
         <oshi.version>7.5.0</oshi.version>
         <portmapper.version>2.0.6</portmapper.version>
@@ -301,6 +303,21 @@
                 <groupId>tools.jackson.core</groupId>
                 <artifactId>jackson-databind</artifactId>
                 <version>${jackson.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.github.victools</groupId>
+                <artifactId>jsonschema-generator</artifactId>
+                <version>${jsonschema-generator.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>com.github.victools</groupId>
+                <artifactId>jsonschema-module-jackson</artifactId>
+                <version>${jsonschema-generator.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>org.jmdns</groupId>
+                <artifactId>jmdns</artifactId>
+                <version>${jmdns.version}</version>
             </dependency>
             <dependency>
                 <groupId>tools.jackson.dataformat</groupId>
@@ -673,6 +690,7 @@
                         </properties>
                         <systemPropertyVariables>
                             <sahkar.campaign>${campaign}</sahkar.campaign>
+                            <sahkar.test.maven>${maven.home}/bin/mvn</sahkar.test.maven>
                         </systemPropertyVariables>
                         <environmentVariables>
                             <!-- What lives for half a minute does not live to see what the second compiler is good for, and on a busy machine

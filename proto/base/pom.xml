@@ -30,6 +30,10 @@
             <artifactId>core</artifactId>
         </dependency>
         <dependency>
+            <groupId>org.jmdns</groupId>
+            <artifactId>jmdns</artifactId>
+        </dependency>
+        <dependency>
             <groupId>coop.sahkar</groupId>
             <artifactId>sahkar-proto</artifactId>
             <type>test-jar</type>
