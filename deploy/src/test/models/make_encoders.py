@@ -31,6 +31,9 @@ TEXTS = [
     "Crème brûlée needs 4 yolks, 500 ml of cream & SUGAR!",
     "egg",
     "合作 means cooperation.",
+    "사과",
+    "시계",
+    "한국어 문장, がっこう and हिन्दी का कोई शब्द",
     "Pasta should boil until it is just tender. " * 40,
 ]
 

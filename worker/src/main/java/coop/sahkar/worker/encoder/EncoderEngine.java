@@ -3,6 +3,7 @@ package coop.sahkar.worker.encoder;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.worker.encoder.EncoderTokenizer.Input;
 import coop.sahkar.worker.engine.EngineListener;
 import coop.sahkar.worker.engine.EngineState;
@@ -61,12 +62,10 @@ public final class EncoderEngine implements AutoCloseable {
     /**
      * Texts to encode.
      *
-     * @param texts at least one
-     * @param query what a reranker scores each text against; empty for an embedding model
-     * @param truncate whether to truncate a text that is too long, instead of failing
+     * @param batch at least one text, and how to truncate them
      * @param onProgress receives the tokens computed so far, on the engine's thread
      */
-    public record Job(List<String> texts, String query, boolean truncate, IntConsumer onProgress) {}
+    public record Job(TextBatch batch, IntConsumer onProgress) {}
 
     /** The outcome of a job. */
     public sealed interface Outcome {}
@@ -223,18 +222,19 @@ public final class EncoderEngine implements AutoCloseable {
 
     /** Tokenizes a task's texts, so that an invalid one fails it before anything is computed. */
     private void admit(Task task) {
-        Job job = task.job;
-        EncoderTokenizer texts = tokenizer();
-        int[] prefix = texts.prefix(job.query(), job.truncate());
+        TextBatch batch = task.job.batch();
+        EncoderTokenizer texts = tokenizer().limitedTo(batch.getMaxInputTokens());
+        int[] prefix = texts.prefix(batch.getQuery(), batch.getTruncate());
         if (prefix.length >= texts.maxTokens()) {
-            task.fail(tooLong("query", prefix.length));
+            task.fail(tooLong("query", prefix.length, texts));
             return;
         }
-        for (String text : job.texts()) {
+        texts = texts.limitedTo(texts.inputLength(prefix, batch.getMaxTextTokens()));
+        for (String text : batch.getTextsList()) {
             String field = "texts[" + task.inputs.size() + "]";
-            Input input = texts.input(prefix, text, job.truncate());
+            Input input = texts.input(prefix, text, batch.getTruncate());
             if (input.tokens().length > texts.maxTokens()) {
-                task.fail(tooLong(field, input.tokens().length));
+                task.fail(tooLong(field, input.tokens().length, texts));
                 return;
             }
             if (input.tokens().length == 0) {
@@ -246,11 +246,11 @@ public final class EncoderEngine implements AutoCloseable {
         running.add(task);
     }
 
-    private Problem tooLong(String field, int tokens) {
+    private static Problem tooLong(String field, int tokens, EncoderTokenizer texts) {
         return new Problem(
                 Problem.Kind.CONTEXT_LENGTH_EXCEEDED,
                 "It takes %d tokens, and the model reads at most %d; shorten it, or set truncate."
-                        .formatted(tokens, tokenizer().maxTokens()),
+                        .formatted(tokens, texts.maxTokens()),
                 field,
                 0);
     }
@@ -297,7 +297,7 @@ public final class EncoderEngine implements AutoCloseable {
         }
         task.outputs.add(output);
         task.tokens += input.tokens().length;
-        if (task.outputs.size() == task.job.texts().size()) {
+        if (task.outputs.size() == task.job.batch().getTextsCount()) {
             task.outcome.complete(new Encoded(task.outputs, task.tokens));
         }
     }

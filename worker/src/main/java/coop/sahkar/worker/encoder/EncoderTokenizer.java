@@ -1,7 +1,9 @@
 package coop.sahkar.worker.encoder;
 
 import coop.sahkar.worker.stage.Vocabulary;
+import java.text.Normalizer;
 import java.util.Arrays;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -11,13 +13,17 @@ import org.jspecify.annotations.Nullable;
  * @param maxTokens the longest input, special tokens included
  * @param doublesSeparator whether a pair is {@code <s> query </s></s> text </s>} as in RoBERTa,
  *     instead of BERT's {@code [CLS] query [SEP] text [SEP]}
+ * @param stripsAccents whether to decompose characters and drop non-spacing marks, as BERT does
  * @param template the prompt that replaces both forms for a causal reranker
  */
 public record EncoderTokenizer(
         Vocabulary vocabulary,
         int maxTokens,
         boolean doublesSeparator,
+        boolean stripsAccents,
         @Nullable RerankTemplate template) {
+    private static final Pattern ACCENTS = Pattern.compile("\\p{Mn}+");
+
     /**
      * One input.
      *
@@ -28,6 +34,21 @@ public record EncoderTokenizer(
     @SuppressWarnings("ArrayRecordComponent")
     public record Input(int[] tokens, int secondSegment) {}
 
+    /** Returns a copy for shorter inputs, or this tokenizer for a limit of 0. */
+    EncoderTokenizer limitedTo(int limit) {
+        return limit <= 0 || limit >= maxTokens
+                ? this
+                : new EncoderTokenizer(
+                        vocabulary, limit, doublesSeparator, stripsAccents, template);
+    }
+
+    /** Returns the length of an input whose text has this many tokens; 0 for a limit of 0. */
+    int inputLength(int[] prefix, int textTokens) {
+        return textTokens <= 0
+                ? 0
+                : Math.min(textTokens, maxTokens) + input(prefix, "", false).tokens().length;
+    }
+
     /** Returns the tokens that precede each text of a query; none for an empty query. */
     int[] prefix(String query, boolean truncate) {
         if (template != null) {
@@ -36,7 +57,7 @@ public record EncoderTokenizer(
         if (query.isEmpty()) {
             return new int[0];
         }
-        int[] tokens = vocabulary.tokenize(query, true, false);
+        int[] tokens = tokenize(query);
         if (truncate) {
             tokens = truncate(tokens, maxTokens / 2);
         }
@@ -52,12 +73,20 @@ public record EncoderTokenizer(
             int[] prompt = template.prompt(prefix, text, truncate ? maxTokens : Integer.MAX_VALUE);
             return new Input(prompt, prompt.length);
         }
-        IntStream own =
-                IntStream.of(vocabulary.tokenize(text, true, false))
-                        .skip(prefix.length == 0 ? 0 : 1);
+        IntStream own = IntStream.of(tokenize(text)).skip(prefix.length == 0 ? 0 : 1);
         int[] all = IntStream.concat(IntStream.of(prefix), own).toArray();
         int[] tokens = truncate ? truncate(all, maxTokens) : all;
         return new Input(tokens, prefix.length == 0 ? tokens.length : prefix.length);
+    }
+
+    private int[] tokenize(String text) {
+        return vocabulary.tokenize(
+                stripsAccents
+                        ? ACCENTS.matcher(Normalizer.normalize(text, Normalizer.Form.NFD))
+                                .replaceAll("")
+                        : text,
+                true,
+                false);
     }
 
     /** Keeps the final token, since encoders are trained with a separator at the end. */

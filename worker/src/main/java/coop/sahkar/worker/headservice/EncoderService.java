@@ -41,10 +41,7 @@ final class EncoderService {
         CompletableFuture<EncoderEngine.Outcome> outcome =
                 encoder.submit(
                         new EncoderEngine.Job(
-                                batch.getTextsList(),
-                                batch.getQuery(),
-                                batch.getTruncate(),
-                                tokens -> call.onNext(GenerationEvents.prefilled(tokens))));
+                                batch, tokens -> call.onNext(GenerationEvents.prefilled(tokens))));
         var _ = cancelled.thenRun(() -> outcome.cancel(false));
         var _ = outcome.thenAccept(result -> finish(result, call));
     }

@@ -2,11 +2,13 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
+import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
 import java.lang.foreign.Arena;
+import java.lang.foreign.MemoryLayout;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 
@@ -17,6 +19,17 @@ import java.lang.invoke.MethodHandle;
 final class AbiVersioned extends LlamaAbi {
     // enum llama_load_mode
     private static final int LOAD_MODE_READ = 0;
+
+    private static final int OVERRIDE_TYPE_BOOL = 2;
+
+    /** {@code llama_model_kv_override}. */
+    private static final MemoryLayout OVERRIDE =
+            MemoryLayout.structLayout(
+                    JAVA_INT.withName("tag"),
+                    MemoryLayout.sequenceLayout(128, JAVA_BYTE).withName("key"),
+                    MemoryLayout.paddingLayout(4),
+                    MemoryLayout.sequenceLayout(16, JAVA_LONG).withName("value"));
+
     private static final int LOAD_MODE_MMAP = 1;
 
     /** A value of {@code enum llama_lazy_mode}. */
@@ -104,6 +117,7 @@ final class AbiVersioned extends LlamaAbi {
     void setModelParams(Struct params, WeightPlacement placement, Arena arena) {
         super.setModelParams(params, placement, arena);
         params.set("tensor_buft_overrides", overrides.of(placement, arena));
+        params.set("kv_overrides", keepAccents(arena));
         params.set("load_mode", LOAD_MODE_READ);
         if (placement.shares().stream().anyMatch(share -> share.card().shared())) {
             // With an integrated GPU, the default would load the tables that are planned as disk
@@ -125,6 +139,19 @@ final class AbiVersioned extends LlamaAbi {
             }
             params.set("devices", devices).set("tensor_split", split);
         }
+    }
+
+    /**
+     * llama.cpp's WordPiece strips more than accents: also the vowels of Korean and of Indic
+     * scripts. So this turns that off, and {@code EncoderTokenizer} strips them.
+     */
+    private static MemorySegment keepAccents(Arena arena) {
+        MemorySegment list = arena.allocate(OVERRIDE, 2); // ends with an empty key
+        list.set(JAVA_INT, 0, OVERRIDE_TYPE_BOOL); // with the value false
+        list.setString(
+                OVERRIDE.byteOffset(MemoryLayout.PathElement.groupElement("key")),
+                LlamaEncoder.STRIP_ACCENTS_KEY);
+        return list;
     }
 
     @Override

@@ -29,6 +29,8 @@ import org.jspecify.annotations.Nullable;
  * CausalReranker} reads one input at a time instead, in chunks, which keeps its buffers small.
  */
 public final class LlamaEncoder implements Encoder {
+    static final String STRIP_ACCENTS_KEY = "tokenizer.ggml.normalizer.strip_accents";
+
     // enum llama_pooling_type
     private static final int POOLING_OF_MODEL = -1;
     private static final int POOLING_RANK = 4;
@@ -61,6 +63,7 @@ public final class LlamaEncoder implements Encoder {
                         model.vocabulary(),
                         maxTokens,
                         !wordPiece,
+                        wordPiece && stripsAccents(model),
                         causal ? template(model, file) : null);
         boolean reranks = file.tensor(ModelFootprint.CLASSIFIER).isPresent();
         outputFloats = causal ? 2 : reranks ? 1 : model.width();
@@ -88,6 +91,14 @@ public final class LlamaEncoder implements Encoder {
             arena.close();
             throw e;
         }
+    }
+
+    /** By default, an uncased vocabulary has no accents either. */
+    private static boolean stripsAccents(LlamaModel model) {
+        return model.metadata(STRIP_ACCENTS_KEY)
+                .or(() -> model.metadata("tokenizer.ggml.normalizer.lowercase"))
+                .map(Boolean::parseBoolean)
+                .orElse(true);
     }
 
     private static RerankTemplate template(LlamaModel model, GgufFile file) {

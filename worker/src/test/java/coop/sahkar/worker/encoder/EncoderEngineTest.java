@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.worker.encoder.EncoderEngine.Outcome;
 import coop.sahkar.worker.encoder.EncoderTokenizer.Input;
@@ -58,7 +59,7 @@ class EncoderEngineTest {
     private final class FakeEncoder implements Encoder {
         @Override
         public EncoderTokenizer tokenizer() {
-            return new EncoderTokenizer(new Characters(), MAX_TOKENS, false, null);
+            return new EncoderTokenizer(new Characters(), MAX_TOKENS, false, false, null);
         }
 
         @Override
@@ -80,7 +81,8 @@ class EncoderEngineTest {
     }
 
     private CompletableFuture<Outcome> submit(List<String> texts) {
-        return engine.submit(new EncoderEngine.Job(texts, "", false, _ -> {}));
+        return engine.submit(
+                new EncoderEngine.Job(TextBatch.newBuilder().addAllTexts(texts).build(), _ -> {}));
     }
 
     private static Problem problem(CompletableFuture<Outcome> outcome) {
@@ -175,8 +177,8 @@ class EncoderEngineTest {
 
     @Test
     void pairsHaveTheirModelsSeparatorsAlsoWhenTruncated() {
-        EncoderTokenizer bert = new EncoderTokenizer(new Characters(), 10, false, null);
-        EncoderTokenizer roberta = new EncoderTokenizer(new Characters(), 10, true, null);
+        EncoderTokenizer bert = new EncoderTokenizer(new Characters(), 10, false, false, null);
+        EncoderTokenizer roberta = new EncoderTokenizer(new Characters(), 10, true, false, null);
 
         Input pair = bert.input(bert.prefix("q", false), "doc", false);
 

@@ -21,6 +21,7 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.stage.BatchInput;
 import java.lang.foreign.Arena;
@@ -121,7 +122,15 @@ class CausalRerankerTest {
                                 (_, _) -> {},
                                 Time.system())) {
             engine.launch();
-            return engine.submit(new EncoderEngine.Job(documents, QUERY, truncate, _ -> {})).get();
+            return engine.submit(
+                            new EncoderEngine.Job(
+                                    TextBatch.newBuilder()
+                                            .addAllTexts(documents)
+                                            .setQuery(QUERY)
+                                            .setTruncate(truncate)
+                                            .build(),
+                                    _ -> {}))
+                    .get();
         }
     }
 

@@ -27,7 +27,7 @@ public final class EncoderArchitectures {
     }
 
     /** True if the model is served as an encoder, as a {@link CausalReranker} is too. */
-    static boolean isEncoder(Metadata metadata) {
+    public static boolean isEncoder(Metadata metadata) {
         return contains(metadata.text("general.architecture").orElse(""))
                 || CausalReranker.matches(metadata);
     }
