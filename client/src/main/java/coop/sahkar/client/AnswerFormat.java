@@ -14,5 +14,15 @@ public sealed interface AnswerFormat {
      * @param name the schema's name: letters, digits, {@code _} and {@code -}
      * @param schema the JSON schema, as JSON text
      */
-    record JsonSchema(String name, String schema) implements AnswerFormat {}
+    record JsonSchema(String name, String schema) implements AnswerFormat {
+        /**
+         * Derives the schema from a record.
+         *
+         * @throws IllegalArgumentException if the type is not a JSON object
+         */
+        public static JsonSchema of(Class<?> type) {
+            return new JsonSchema(
+                    type.getSimpleName().replaceAll("\\W", "_"), JavaTypes.schema(type));
+        }
+    }
 }

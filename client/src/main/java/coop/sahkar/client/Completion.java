@@ -6,7 +6,7 @@ import java.util.List;
 /**
  * A finished completion.
  *
- * @param text the full text
+ * @param text the full text; from a pool it starts with the model's reasoning, if there is any
  * @param finishReason why generation ended
  * @param usage the token usage
  * @param timings the time to first token and the decode time
@@ -15,6 +15,8 @@ import java.util.List;
  * @param toolCalls the tool calls that the model requests
  * @param parts which provider produced which text range; more than one after a mid-stream failover
  * @param tried the failed attempts that came before, in order
+ * @param reasoning the model's reasoning, without its tags; empty if it has none
+ * @param answer the text without the reasoning
  */
 public record Completion(
         String text,
@@ -24,11 +26,26 @@ public record Completion(
         Answering answering,
         List<ToolCall> toolCalls,
         List<Part> parts,
-        List<Tried> tried) {
+        List<Tried> tried,
+        String reasoning,
+        String answer) {
     public Completion {
         toolCalls = List.copyOf(toolCalls);
         parts = List.copyOf(parts);
         tried = List.copyOf(tried);
+    }
+
+    /** Creates a completion without reasoning. */
+    public Completion(
+            String text,
+            FinishReason finishReason,
+            Usage usage,
+            Timings timings,
+            Answering answering,
+            List<ToolCall> toolCalls,
+            List<Part> parts,
+            List<Tried> tried) {
+        this(text, finishReason, usage, timings, answering, toolCalls, parts, tried, "", text);
     }
 
     /** Why generation ended. */

@@ -11,6 +11,8 @@ import org.jspecify.annotations.Nullable;
 /** Accumulates the output of one request across all providers that contributed to it. */
 final class CompletionAccumulator {
     private final StringBuilder text = new StringBuilder();
+    private final StringBuilder reasoning = new StringBuilder();
+    private final StringBuilder answer = new StringBuilder();
     private final List<Part> parts = new ArrayList<>();
     private volatile @Nullable Answering answering;
     private int countedTokens;
@@ -30,6 +32,18 @@ final class CompletionAccumulator {
     void add(TextPiece piece) {
         text.append(piece.text());
         countedTokens += piece.tokens();
+    }
+
+    void add(String reasoningText, String answerText) {
+        reasoning.append(reasoningText);
+        answer.append(answerText);
+    }
+
+    /** Drops the reasoning of a failed attempt, unless another provider continues its text. */
+    void onAttemptFailed() {
+        if (text.length() == 0) {
+            reasoning.setLength(0);
+        }
     }
 
     /**
@@ -62,7 +76,9 @@ final class CompletionAccumulator {
                 source,
                 finished.toolCalls(),
                 parts,
-                tried(history));
+                tried(history),
+                reasoning.toString(),
+                answer.toString());
     }
 
     private Completion.Usage usage(Attempt attempt, AnswerEvent.Finished finished) {

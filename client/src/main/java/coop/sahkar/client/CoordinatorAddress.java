@@ -37,9 +37,18 @@ public record CoordinatorAddress(String host, int port) {
         }
         return parse(
                 text,
-                trimmed.contains("://") ? trimmed : "http://" + trimmed,
+                trimmed.contains("://") ? trimmed.replaceFirst("/v1/?$", "") : "http://" + trimmed,
                 "http",
                 DEFAULT_PORT);
+    }
+
+    /**
+     * Parses an address with any scheme, or without one.
+     *
+     * @throws IllegalArgumentException if neither {@link #parse} nor {@link #parseHttps} accepts it
+     */
+    public static CoordinatorAddress parseAny(String text) {
+        return isHttps(text) ? parseHttps(text) : parse(text);
     }
 
     /** True if the text starts with {@code https://}. */

@@ -8,6 +8,15 @@ public interface GenerationListener {
     /** Called with the next piece of text. */
     void piece(TextPiece piece);
 
+    /** Called with the next part of the model's reasoning. */
+    default void reasoning(String text) {}
+
+    /** Called with the next part of the answer, which is the text without the reasoning. */
+    default void answer(String text) {}
+
+    /** Called while a pool queues the request, loads its model or computes its prompt. */
+    default void progress(Progress progress) {}
+
     /** Called when the completion has finished. */
     void completed(Completion completion);
 

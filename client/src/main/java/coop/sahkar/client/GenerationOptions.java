@@ -2,6 +2,7 @@ package coop.sahkar.client;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -36,6 +37,9 @@ import java.util.TreeSet;
  *     the last bits; if false, each token is computed on its own
  * @param servedBy the names of the accounts whose workers may serve the request; empty for all that
  *     the API key allows
+ * @param toolChoice whether the model must call a tool
+ * @param reasoningEffort how much a reasoning model reasons, such as {@code low} or {@code high};
+ *     {@code none} turns reasoning off where the model allows it; empty for its default
  */
 public record GenerationOptions(
         int maxTokens,
@@ -54,8 +58,9 @@ public record GenerationOptions(
         OptionalLong seed,
         String prediction,
         boolean drafts,
-        List<String> servedBy) {
-
+        List<String> servedBy,
+        ToolChoice toolChoice,
+        String reasoningEffort) {
     private static final int DEFAULT_PENALTY_WINDOW = 64;
 
     /** Plain sampling at temperature 1 until the model stops. */
@@ -71,6 +76,47 @@ public record GenerationOptions(
         if (timeout.filter(t -> t.isZero() || t.isNegative()).isPresent()) {
             throw new IllegalArgumentException("timeout must be positive, not " + timeout.get());
         }
+    }
+
+    /** Creates options that leave tool calls and reasoning to the model. */
+    public GenerationOptions(
+            int maxTokens,
+            List<String> stop,
+            Optional<Duration> timeout,
+            float temperature,
+            int topK,
+            float topP,
+            float minP,
+            float typicalP,
+            float repetitionPenalty,
+            float frequencyPenalty,
+            float presencePenalty,
+            int penaltyWindow,
+            Map<Integer, Float> logitBias,
+            OptionalLong seed,
+            String prediction,
+            boolean drafts,
+            List<String> servedBy) {
+        this(
+                maxTokens,
+                stop,
+                timeout,
+                temperature,
+                topK,
+                topP,
+                minP,
+                typicalP,
+                repetitionPenalty,
+                frequencyPenalty,
+                presencePenalty,
+                penaltyWindow,
+                logitBias,
+                seed,
+                prediction,
+                drafts,
+                servedBy,
+                ToolChoice.AUTO,
+                "");
     }
 
     /** Creates options without a {@code servedBy} list. */
@@ -130,6 +176,7 @@ public record GenerationOptions(
         addIf(names, "presence_penalty", presencePenalty != 0);
         addIf(names, "penalty_window", penaltyWindow != DEFAULT_PENALTY_WINDOW);
         addIf(names, "logit_bias", !logitBias.isEmpty());
+        addIf(names, "reasoning_effort", !reasoningEffort.isEmpty());
         addIf(names, "served_by", !servedBy.isEmpty());
         return names;
     }
@@ -165,6 +212,8 @@ public record GenerationOptions(
         private String prediction = "";
         private boolean drafts = true;
         private List<String> servedBy = List.of();
+        private ToolChoice toolChoice = ToolChoice.AUTO;
+        private String reasoningEffort = "";
 
         private Builder() {}
 
@@ -292,6 +341,21 @@ public record GenerationOptions(
             return this;
         }
 
+        /** Sets whether the model must call a tool. Default: {@link ToolChoice#AUTO}. */
+        public Builder toolChoice(ToolChoice value) {
+            toolChoice = value;
+            return this;
+        }
+
+        /**
+         * Sets how much the model reasons: {@code none}, {@code low}, {@code medium} or {@code
+         * high}.
+         */
+        public Builder reasoningEffort(String value) {
+            reasoningEffort = value.strip().toLowerCase(Locale.ROOT);
+            return this;
+        }
+
         public GenerationOptions build() {
             return new GenerationOptions(
                     maxTokens,
@@ -310,7 +374,9 @@ public record GenerationOptions(
                     seed,
                     prediction,
                     drafts,
-                    servedBy);
+                    servedBy,
+                    toolChoice,
+                    reasoningEffort);
         }
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.client;
 
+import coop.sahkar.client.pool.PoolDefaults;
 import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.AnswerThreads;
 import coop.sahkar.client.provider.Profile;
@@ -7,7 +8,6 @@ import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.client.routing.TokenEstimate;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.tls.Transport;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -41,7 +41,8 @@ public final class InferenceClient implements AutoCloseable {
     }
 
     /**
-     * Creates a client for the pool with these coordinators. It connects on the first request.
+     * Creates a client for the pool with these coordinators. It connects on the first request, with
+     * the API key in {@code SAHKAR_API_KEY}, if that is set.
      *
      * @param addresses each {@code https://host}, {@code http://host:port}, {@code host:port} or
      *     {@code host}
@@ -74,6 +75,64 @@ public final class InferenceClient implements AutoCloseable {
         }
     }
 
+    /**
+     * Sends a request whose answer must match a record's schema, and returns that record.
+     *
+     * @throws InferenceException if the request fails, or the answer is cut off
+     * @throws IllegalArgumentException if the type is not a JSON object
+     */
+    public <T> T complete(InferenceRequest request, Class<T> type) {
+        Completion completion = complete(request.with(AnswerFormat.JsonSchema.of(type)));
+        return JavaTypes.parse(
+                completion.answer(),
+                type,
+                switch (completion.finishReason()) {
+                    case LENGTH -> "it was cut off, so raise maxTokens";
+                    case TOOL_CALLS -> "it called a tool, so set ToolChoice.NONE";
+                    case STOP, FILTERED -> "try again, or use another model";
+                });
+    }
+
+    /** Returns a text's embedding; see {@link #embed(String, List, RetrievalOptions)}. */
+    public float[] embed(String model, String text) {
+        return embed(model, List.of(text)).vectors().get(0);
+    }
+
+    /** Embeds texts with default options; see {@link #embed(String, List, RetrievalOptions)}. */
+    public Embeddings embed(String model, List<String> texts) {
+        return embed(model, texts, RetrievalOptions.DEFAULT);
+    }
+
+    /**
+     * Embeds any number of texts at the client's pool. There is no fallback, because another
+     * model's vectors would not match.
+     *
+     * @throws InferenceException if the request fails
+     * @throws IllegalStateException if none of the client's providers is a pool
+     */
+    public Embeddings embed(String model, List<String> texts, RetrievalOptions options) {
+        return pool().embed(model, texts, options);
+    }
+
+    /**
+     * Reranks documents with default options; see {@link #rerank(String, String, List,
+     * RetrievalOptions)}.
+     */
+    public List<RankedDocument> rerank(String model, String query, List<String> documents) {
+        return rerank(model, query, documents, RetrievalOptions.DEFAULT);
+    }
+
+    /**
+     * Sorts any number of documents by relevance to a query, the best first, at the client's pool.
+     *
+     * @throws InferenceException if the request fails
+     * @throws IllegalStateException if none of the client's providers is a pool
+     */
+    public List<RankedDocument> rerank(
+            String model, String query, List<String> documents, RetrievalOptions options) {
+        return pool().rerank(model, query, documents, options);
+    }
+
     /** Sends a request and returns a stream from which the caller pulls the completion. */
     public TokenStream stream(InferenceRequest request) {
         long seed = ThreadLocalRandom.current().nextLong();
@@ -103,12 +162,15 @@ public final class InferenceClient implements AutoCloseable {
      * @throws IllegalStateException if none of the client's providers is a pool
      */
     public List<ModelInfo> models() {
+        return pool().models();
+    }
+
+    private PoolProvider pool() {
         return dispatcher.providers().stream()
                 .filter(PoolProvider.class::isInstance)
                 .map(PoolProvider.class::cast)
                 .findFirst()
-                .orElseThrow(() -> new IllegalStateException("this client has no pool"))
-                .models();
+                .orElseThrow(() -> new IllegalStateException("this client has no pool"));
     }
 
     /** Returns the providers' profiles in configuration order. */
@@ -150,6 +212,9 @@ public final class InferenceClient implements AutoCloseable {
 
     private static void forward(TokenStream stream, GenerationListener listener) {
         try (stream) {
+            stream.onReasoning(listener::reasoning)
+                    .onAnswer(listener::answer)
+                    .onProgress(listener::progress);
             while (stream.hasNext()) {
                 listener.piece(stream.next());
             }
@@ -165,7 +230,8 @@ public final class InferenceClient implements AutoCloseable {
         private List<CoordinatorAddress> addresses =
                 List.of(new CoordinatorAddress("127.0.0.1", CoordinatorAddress.DEFAULT_PORT));
         private Duration connectTimeout = Duration.ofSeconds(5);
-        private String key = "";
+        private Optional<String> key = Optional.empty();
+        private final List<Provider> fallbacks = new ArrayList<>();
         private Optional<Policy> policy = Optional.empty();
         private Transport transport = Transport.OPEN;
         private boolean https;
@@ -188,25 +254,24 @@ public final class InferenceClient implements AutoCloseable {
             if (values.isEmpty()) {
                 throw new IllegalArgumentException("name at least one coordinator");
             }
-            addresses = values.stream().map(Builder::parse).distinct().toList();
+            addresses = values.stream().map(CoordinatorAddress::parseAny).distinct().toList();
             https = values.stream().anyMatch(CoordinatorAddress::isHttps);
             return this;
         }
 
-        private static CoordinatorAddress parse(String address) {
-            return CoordinatorAddress.isHttps(address)
-                    ? CoordinatorAddress.parseHttps(address)
-                    : CoordinatorAddress.parse(address);
+        /** Sets the pool's coordinators; see {@link #addresses(List)}. */
+        public Builder pool(String... values) {
+            return addresses(List.of(values));
         }
 
-        private Transport transport() {
-            try {
-                return https && transport.equals(Transport.OPEN)
-                        ? Transport.publiclyTrusted(PublicTrust.system())
-                        : transport;
-            } catch (IOException e) {
-                throw new IllegalArgumentException(e.getMessage(), e);
-            }
+        private PoolProvider pool() {
+            return PoolProvider.at(
+                    PoolProvider.NAME,
+                    addresses,
+                    connectTimeout,
+                    key.orElseGet(PoolDefaults::key),
+                    transport.equals(Transport.OPEN) ? PoolDefaults.transport(https) : transport,
+                    time);
         }
 
         /**
@@ -232,11 +297,18 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
-         * Sets the API key issued by the pool's operator. Default: none, for pools that allow
-         * anonymous access. Ignored if {@link #providers} is set.
+         * Sets the API key. Default: the value of {@code SAHKAR_API_KEY}, or else none. With {@link
+         * #providers}, it is for the first of them that is a pool, unless that has a key of its
+         * own.
          */
         public Builder key(String value) {
-            key = value;
+            key = Optional.of(value);
+            return this;
+        }
+
+        /** Adds providers to try after the pool, in order; the client closes them. */
+        public Builder fallback(Provider... values) {
+            fallbacks.addAll(Arrays.asList(values));
             return this;
         }
 
@@ -250,7 +322,7 @@ public final class InferenceClient implements AutoCloseable {
 
         /**
          * Sets the retry and failover policy. Default: {@link Policy#FALLBACK}, or {@link
-         * Policy#ONCE} if {@link #providers} is not set.
+         * Policy#ONCE} for a pool alone.
          */
         public Builder policy(Policy value) {
             policy = Optional.of(value);
@@ -280,20 +352,18 @@ public final class InferenceClient implements AutoCloseable {
          *     invalid characters
          */
         public InferenceClient build() {
-            if (providers.isEmpty()) {
-                Provider pool =
-                        PoolProvider.at(
-                                PoolProvider.NAME,
-                                addresses,
-                                connectTimeout,
-                                key,
-                                transport(),
-                                time);
-                return new InferenceClient(
-                        new Dispatcher(List.of(pool), listener, time), policy.orElse(Policy.ONCE));
+            List<Provider> all = new ArrayList<>(providers.isEmpty() ? List.of(pool()) : providers);
+            for (int i = 0; i < providers.size(); i++) {
+                if (providers.get(i) instanceof PoolProvider pool) {
+                    all.set(i, key.map(pool::defaultKey).orElse(pool));
+                    break;
+                }
             }
+            all.addAll(fallbacks);
+            boolean poolAlone = providers.isEmpty() && fallbacks.isEmpty();
             return new InferenceClient(
-                    new Dispatcher(providers, listener, time), policy.orElse(Policy.FALLBACK));
+                    new Dispatcher(all, listener, time),
+                    policy.orElse(poolAlone ? Policy.ONCE : Policy.FALLBACK));
         }
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.client;
 
+import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
@@ -16,6 +17,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.NoSuchElementException;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -43,8 +45,13 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     private @Nullable TextPiece next;
     private @Nullable Completion completion;
     private @Nullable InferenceException failure;
+    private Consumer<String> reasoningListener = text -> {};
+    private Consumer<String> answerListener = text -> {};
+    private Consumer<Progress> progressListener = progress -> {};
+    private Optional<Progress> lastProgress = Optional.empty();
 
     TokenStream(InferenceRequest request, long seed, Dispatcher dispatcher, Policy policy) {
+        requireChosenTool(request);
         this.request = request;
         this.seed = seed;
         this.need = Need.of(request);
@@ -62,6 +69,40 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         if (dispatcher.nextStep(need, candidates, history, policy) instanceof Step.Ask first) {
             startAttempt(first.candidate());
         }
+    }
+
+    private static void requireChosenTool(InferenceRequest request) {
+        ToolChoice choice = request.options().toolChoice();
+        if (choice.mode() == ToolChoice.Mode.REQUIRED
+                && request.tools().stream()
+                        .noneMatch(tool ->
+                                choice.name().isEmpty() || choice.name().equals(tool.name()))) {
+            throw InferenceException.of(
+                    Failure.of(
+                                    FailureKind.BAD_REQUEST,
+                                    "toolChoice requires a tool that the request does not offer; add it with InferenceRequest.with.")
+                            .field("tool_choice"));
+        }
+    }
+
+    /** Passes the model's reasoning to a listener, on the thread that reads this stream. */
+    public TokenStream onReasoning(Consumer<String> listener) {
+        reasoningListener = listener;
+        return this;
+    }
+
+    /**
+     * Passes the text without the reasoning to a listener, on the thread that reads this stream.
+     */
+    public TokenStream onAnswer(Consumer<String> listener) {
+        answerListener = listener;
+        return this;
+    }
+
+    /** Tells a listener what the request waits for, on the thread that reads this stream. */
+    public TokenStream onProgress(Consumer<Progress> listener) {
+        progressListener = listener;
+        return this;
     }
 
     /**
@@ -202,7 +243,27 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         }
     }
 
+    private void notifyListeners(Answer response, AnswerEvent event) {
+        Optional<Progress> progress = response.progress();
+        if (!progress.equals(lastProgress)) {
+            lastProgress = progress;
+            progress.ifPresent(progressListener);
+        }
+        String reasoning = response.takeReasoning();
+        String answer =
+                response.takeAnswer(
+                        event instanceof AnswerEvent.Piece piece ? piece.piece().text() : "");
+        accumulator.add(reasoning, answer);
+        if (!reasoning.isEmpty()) {
+            reasoningListener.accept(reasoning);
+        }
+        if (!answer.isEmpty()) {
+            answerListener.accept(answer);
+        }
+    }
+
     private void onEvent(Attempt current, AnswerEvent event) {
+        notifyListeners(current.response(), event);
         if (event instanceof AnswerEvent.Piece next) {
             onPiece(current, next.piece());
         } else if (event instanceof AnswerEvent.Started started) {
@@ -258,6 +319,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         endAttempt(classified.kind());
         attempt = null;
         accumulator.endPart(current);
+        accumulator.onAttemptFailed();
         history = dispatcher.onFailure(current.candidate(), classified, history, policy);
         if (cause.isFinal()) {
             throw fail(cause);

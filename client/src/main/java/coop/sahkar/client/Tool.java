@@ -7,4 +7,15 @@ package coop.sahkar.client;
  * @param description tells the model what the tool does and when to use it
  * @param parameters the JSON schema of the arguments object
  */
-public record Tool(String name, String description, String parameters) {}
+public record Tool(String name, String description, String parameters) {
+    /**
+     * Creates a tool whose arguments are the components of a record. Jackson's {@code
+     * JsonPropertyDescription} explains a component to the model, and {@link
+     * ToolCall#arguments(Class)} parses a call.
+     *
+     * @throws IllegalArgumentException if the type is not a JSON object
+     */
+    public static Tool of(String name, String description, Class<?> arguments) {
+        return new Tool(name, description, JavaTypes.schema(arguments));
+    }
+}

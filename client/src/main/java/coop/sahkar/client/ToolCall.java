@@ -15,4 +15,16 @@ public record ToolCall(String id, String name, String arguments, String signatur
     public ToolCall(String id, String name, String arguments) {
         this(id, name, arguments, "");
     }
+
+    /**
+     * Parses the arguments into the record that was passed to {@link Tool#of}.
+     *
+     * @throws InferenceException if they do not match it
+     */
+    public <T> T arguments(Class<T> type) {
+        return JavaTypes.parse(
+                arguments.isBlank() ? "{}" : arguments,
+                type,
+                "check that the call is for this tool");
+    }
 }

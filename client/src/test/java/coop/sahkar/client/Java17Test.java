@@ -3,6 +3,7 @@ package coop.sahkar.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.testing.Java17;
 import coop.sahkar.testing.SystemStage;
 import java.io.DataInputStream;
 import java.io.File;
@@ -34,12 +35,13 @@ class Java17Test {
     /** Matches the library's dependencies; the class path also contains test and tool jars. */
     private static final String DEPENDENCY_JARS =
             ".*(coop.sahkar|sahkar-proto|io.grpc|io.perfmark|com.google.(protobuf|api|guava|code|android|j2objc)"
-                    + "|error_prone_annotations|animal-sniffer|tools.jackson|org.slf4j|org.jspecify).*[.]jar";
+                    + "|error_prone_annotations|animal-sniffer|tools.jackson|org.slf4j|org.jspecify"
+                    + "|com.github.victools|com.fasterxml).*[.]jar";
 
     @Test
     @SystemStage
     void theExamplesOfTheDocumentationCompileAndRun(@TempDir Path folder) throws Exception {
-        Optional<Path> java = java17();
+        Optional<Path> java = Java17.home();
         assumeTrue(java.isPresent(), "the client on Java 17: no JDK 17 is installed");
         try (FakePool pool = FakePool.streaming("A computer", " that lends", " a hand.")) {
             StringBuilder examples = new StringBuilder();
@@ -144,32 +146,6 @@ class Java17Test {
 
     private static String joined(List<Path> paths) {
         return paths.stream().map(Path::toString).collect(Collectors.joining(File.pathSeparator));
-    }
-
-    private static Optional<Path> java17() throws IOException {
-        List<Path> homes = new ArrayList<>();
-        homes.add(Path.of(System.getProperty("java.home")));
-        String user = System.getProperty("user.home");
-        for (String path :
-                List.of("/usr/lib/jvm", user + "/.sdkman/candidates/java", user + "/.jdks")) {
-            if (Files.isDirectory(Path.of(path))) {
-                try (Stream<Path> all = Files.list(Path.of(path))) {
-                    all.sorted().forEach(homes::add);
-                }
-            }
-        }
-        return homes.stream().filter(Java17Test::is17).findFirst();
-    }
-
-    private static boolean is17(Path home) {
-        Path release = home.resolve("release");
-        try {
-            return Files.isExecutable(home.resolve("bin/javac"))
-                    && Files.exists(release)
-                    && Files.readString(release).contains("JAVA_VERSION=\"17.");
-        } catch (IOException e) {
-            return false;
-        }
     }
 
     /** Runs a command that must succeed and returns its stdout. */

@@ -3,6 +3,7 @@ package coop.sahkar.client.http;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest.Input;
+import coop.sahkar.client.ToolChoice;
 import coop.sahkar.client.json.Json;
 import coop.sahkar.client.provider.Call;
 import java.util.ArrayList;
@@ -78,6 +79,14 @@ record AnthropicDialect(String key, int defaultMaxTokens) implements Dialect {
         }
         if (!call.request().tools().isEmpty()) {
             body.put("tools", call.request().tools().stream().map(AnthropicDialect::tool).toList());
+            ToolChoice choice = options.toolChoice();
+            if (!choice.name().isEmpty()) {
+                body.put("tool_choice", Map.of("type", "tool", "name", choice.name()));
+            } else if (!choice.equals(ToolChoice.AUTO)) {
+                body.put(
+                        "tool_choice",
+                        Map.of("type", choice.equals(ToolChoice.NONE) ? "none" : "any"));
+            }
         }
         return Json.write(body);
     }

@@ -13,6 +13,7 @@ import java.util.Optional;
 /** Parses one response of Anthropic's Messages API. */
 final class AnthropicResponseParser implements Dialect.Reading {
     private final String service;
+    private final ReasoningBuffer unreadReasoning = new ReasoningBuffer();
     private final ToolCallAccumulator toolCalls = new ToolCallAccumulator();
     private int promptTokens;
     private int completionTokens;
@@ -77,6 +78,11 @@ final class AnthropicResponseParser implements Dialect.Reading {
                         toolCalls.build(service, null)));
     }
 
+    @Override
+    public String takeReasoning() {
+        return unreadReasoning.take();
+    }
+
     private List<AnswerEvent> onMessageStart(Json message) {
         Json usage = message.get("usage");
         promptTokens =
@@ -96,11 +102,13 @@ final class AnthropicResponseParser implements Dialect.Reading {
         if (block.get("type").text().equals("tool_use")) {
             toolCalls.startCall(block.get("id").text(), block.get("name").text());
         }
+        unreadReasoning.append(block.get("thinking").text());
         return textEvents(block.get("text").text());
     }
 
     private List<AnswerEvent> onBlockDelta(Json delta) throws NotAnAnswer {
         toolCalls.append(delta.get("partial_json").text());
+        unreadReasoning.append(delta.get("thinking").text());
         return textEvents(delta.get("text").text());
     }
 

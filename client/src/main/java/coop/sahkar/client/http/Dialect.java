@@ -42,6 +42,11 @@ interface Dialect {
          */
         List<AnswerEvent> end();
 
+        /** Returns the reasoning parsed since the last call. Any thread may call it. */
+        default String takeReasoning() {
+            return "";
+        }
+
         /** Joins the events of a non-streamed response; if it failed, returns only the failure. */
         default List<AnswerEvent> wholeOr(List<AnswerEvent> events, List<AnswerEvent> endEvents) {
             if (endEvents.stream().anyMatch(AnswerEvent.Failed.class::isInstance)) {

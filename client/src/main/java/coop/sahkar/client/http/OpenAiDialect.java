@@ -6,11 +6,13 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.InferenceRequest.Input;
 import coop.sahkar.client.ToolCall;
+import coop.sahkar.client.ToolChoice;
 import coop.sahkar.client.json.Json;
 import coop.sahkar.client.provider.Call;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -76,6 +78,18 @@ record OpenAiDialect(
         putOptions(body, call);
         if (!call.request().tools().isEmpty()) {
             body.put("tools", call.request().tools().stream().map(OpenAiDialect::tool).toList());
+            ToolChoice choice = call.request().options().toolChoice();
+            if (!choice.equals(ToolChoice.AUTO)) {
+                body.put(
+                        "tool_choice",
+                        choice.name().isEmpty()
+                                ? choice.mode().name().toLowerCase(Locale.ROOT)
+                                : Map.of(
+                                        "type",
+                                        "function",
+                                        "function",
+                                        Map.of("name", choice.name())));
+            }
         }
         putResponseFormat(body, call.request());
         return Json.write(body);
@@ -103,6 +117,7 @@ record OpenAiDialect(
         optional.put("presence_penalty", options.presencePenalty());
         optional.put("penalty_window", options.penaltyWindow());
         optional.put("logit_bias", options.logitBias());
+        optional.put("reasoning_effort", options.reasoningEffort());
         options.parameters().stream()
                 .filter(parameters::contains)
                 .forEach(name -> body.put(name, optional.get(name)));

@@ -14,6 +14,7 @@ import java.util.Optional;
 /** Parses one OpenAI-format response: chat or raw completion, streamed or not. */
 final class OpenAiResponseParser implements Dialect.Reading {
     private final String service;
+    private final ReasoningBuffer unreadReasoning = new ReasoningBuffer();
     private final ToolCallAccumulator calls = new ToolCallAccumulator();
     private boolean started;
     private final StringBuilder reasoning = new StringBuilder();
@@ -110,6 +111,11 @@ final class OpenAiResponseParser implements Dialect.Reading {
                 new AnswerEvent.Finished(effectiveReason, usage, Optional.empty(), toolCalls));
     }
 
+    @Override
+    public String takeReasoning() {
+        return unreadReasoning.take();
+    }
+
     private void emitStarted(Json chunk, List<AnswerEvent> events) {
         if (!started) {
             started = true;
@@ -149,6 +155,7 @@ final class OpenAiResponseParser implements Dialect.Reading {
     /** DeepSeek needs its reasoning sent back with tool results, even if it was empty. */
     private void readReasoning(Json message) {
         Json delta = message.get("reasoning_content");
+        unreadReasoning.append((delta.isPresent() ? delta : message.get("reasoning")).text());
         if (delta.isPresent()
                 && reasoning.length() + delta.text().length() <= ResponseLimits.MAX_EVENT_CHARS) {
             hasReasoning = true;

@@ -81,6 +81,11 @@ final class StreamingExchange implements Answer {
     }
 
     @Override
+    public String takeReasoning() {
+        return parser.takeReasoning();
+    }
+
+    @Override
     public void cancel() {
         cancelled = true;
         // Wakes a blocked consumer; a later one sees the flag.

@@ -1,9 +1,12 @@
 package coop.sahkar.client.pool;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
+import io.grpc.Channel;
 import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
@@ -47,6 +50,28 @@ final class CoordinatorRing {
 
     synchronized void prefer(CoordinatorChannel coordinator) {
         preferred = Math.max(0, coordinators.indexOf(coordinator));
+    }
+
+    /** Runs a unary RPC on the first reachable coordinator. */
+    <A> A call(Function<Channel, A> rpc) {
+        List<String> unreachable = new ArrayList<>();
+        Status lastStatus = Status.UNAVAILABLE;
+        for (CoordinatorChannel coordinator : inOrder()) {
+            try {
+                A reply = rpc.apply(coordinator.channel());
+                prefer(coordinator);
+                return reply;
+            } catch (StatusRuntimeException e) {
+                String address = coordinator.address().toString();
+                lastStatus = e.getStatus();
+                if (lastStatus.getCode() != Status.Code.UNAVAILABLE) {
+                    throw InferenceException.of(
+                            PoolMessages.failure(PoolMessages.problem(lastStatus, address)));
+                }
+                unreachable.add(address);
+            }
+        }
+        throw InferenceException.of(unreachable(unreachable, lastStatus));
     }
 
     /**

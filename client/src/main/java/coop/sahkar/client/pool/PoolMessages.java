@@ -8,8 +8,12 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.InferenceRequest.Input;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.client.Progress;
+import coop.sahkar.client.Progress.Phase;
 import coop.sahkar.client.Tool;
 import coop.sahkar.client.ToolCall;
+import coop.sahkar.client.ToolChoice;
+import coop.sahkar.client.json.Json;
 import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
@@ -19,7 +23,9 @@ import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.Started;
 import io.grpc.Status;
@@ -43,7 +49,8 @@ final class PoolMessages {
                         .setMaxTokens(call.maxTokens())
                         .setPrediction(options.prediction())
                         .setWithoutDrafts(!options.drafts())
-                        .addAllStop(options.stop());
+                        .addAllStop(options.stop())
+                        .addAllRequiredTools(requiredTools(call.request()));
         if (call.request().format() instanceof AnswerFormat.JsonObject) {
             message.setJsonObject(true);
         } else if (call.request().format() instanceof AnswerFormat.JsonSchema format) {
@@ -63,12 +70,36 @@ final class PoolMessages {
                         .setModel(model)
                         .addAllServedBy(request.options().servedBy());
         return request.input() instanceof Input.Conversation conversation
-                ? message.setChat(chat(conversation.messages(), request.tools()))
+                ? message.setChat(chat(conversation.messages(), request))
                 : message.setPrompt(((Input.Prompt) request.input()).text() + delivered);
     }
 
-    private static Chat chat(List<ChatMessage> messages, List<Tool> tools) {
+    static List<Tool> offeredTools(InferenceRequest request) {
+        return request.options().toolChoice().mode() == ToolChoice.Mode.NONE
+                ? List.of()
+                : request.tools();
+    }
+
+    private static List<String> requiredTools(InferenceRequest request) {
+        ToolChoice choice = request.options().toolChoice();
+        return request.tools().stream()
+                .map(Tool::name)
+                .filter(name ->
+                        choice.mode() == ToolChoice.Mode.REQUIRED
+                                && (choice.name().isEmpty() || choice.name().equals(name)))
+                .toList();
+    }
+
+    private static Chat chat(List<ChatMessage> messages, InferenceRequest request) {
         Chat.Builder chat = Chat.newBuilder();
+        String effort = request.options().reasoningEffort();
+        if (!effort.isEmpty()) {
+            chat.putTemplateValues("reasoning_effort", Json.write(effort));
+        }
+        if (effort.equals("none")) {
+            chat.putTemplateValues("enable_thinking", "false")
+                    .putTemplateValues("thinking", "false");
+        }
         for (ChatMessage source : messages) {
             var message =
                     chat.addMessagesBuilder()
@@ -83,7 +114,7 @@ final class PoolMessages {
                         .setArguments(call.arguments());
             }
         }
-        for (Tool tool : tools) {
+        for (Tool tool : offeredTools(request)) {
             chat.addToolsBuilder()
                     .setName(tool.name())
                     .setDescription(tool.description())
@@ -114,6 +145,27 @@ final class PoolMessages {
                 started.getModelId(),
                 started.getPromptTokens(),
                 started.getRouteList().stream().map(coop.sahkar.proto.Wire::fromWire).toList());
+    }
+
+    /** Converts a progress event; empty if it is only a keep-alive. */
+    static Optional<Progress> progress(Prefilled event, int promptTokens) {
+        if (!event.hasHeartbeat()) {
+            return Optional.of(new Progress(Phase.PREFILL, event.getPositions(), promptTokens));
+        }
+        Heartbeat beat = event.getHeartbeat();
+        if (beat.hasLoadPercent()) {
+            return Optional.of(new Progress(Phase.LOADING, beat.getLoadPercent(), 100));
+        }
+        if (beat.getQueuePosition() > 0) {
+            return Optional.of(new Progress(Phase.QUEUED, beat.getQueuePosition(), 0));
+        }
+        if (beat.getTarget() > 0) {
+            return Optional.of(new Progress(Phase.PREFILL, beat.getPosition(), beat.getTarget()));
+        }
+        // Before the start, an older coordinator's reason is that the model is loading.
+        return beat.getReason().isEmpty() || promptTokens == 0
+                ? Optional.empty()
+                : Optional.of(new Progress(Phase.RECOVERING, 0, 0));
     }
 
     /**

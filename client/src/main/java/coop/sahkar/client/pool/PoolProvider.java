@@ -1,9 +1,12 @@
 package coop.sahkar.client.pool;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.client.Embeddings;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.client.RankedDocument;
+import coop.sahkar.client.RetrievalOptions;
 import coop.sahkar.client.provider.Allowance;
 import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.AnswerEvent;
@@ -15,6 +18,7 @@ import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CountTokensReply;
@@ -24,18 +28,16 @@ import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
 import io.grpc.CallOptions;
-import io.grpc.Channel;
-import io.grpc.Status;
-import io.grpc.StatusRuntimeException;
 import io.grpc.stub.ClientCalls;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A provider backed by a Sahkar pool. A request goes to the coordinator that last responded and
@@ -59,6 +61,7 @@ public final class PoolProvider implements Provider {
                     "presence_penalty",
                     "penalty_window",
                     "logit_bias",
+                    "reasoning_effort",
                     "served_by");
 
     private static final Set<Feature> FEATURES =
@@ -73,15 +76,51 @@ public final class PoolProvider implements Provider {
     private final Profile profile;
     private final CoordinatorRing ring;
     private final Time time;
+    private final Connection connection;
+    private final String defaultKey;
+
+    /**
+     * How to reach the pool.
+     *
+     * @param key null if the caller has set none
+     */
+    private record Connection(
+            List<CoordinatorAddress> addresses,
+            Duration timeout,
+            @Nullable String key,
+            Transport transport,
+            Time time) {
+        Connection {
+            if (addresses.isEmpty()) {
+                throw new IllegalArgumentException("name at least one coordinator");
+            }
+        }
+
+        Connection with(@Nullable String newKey, Transport newTransport) {
+            return new Connection(addresses, timeout, newKey, newTransport, time);
+        }
+    }
 
     private PoolProvider(
-            String name,
-            List<Offer> offers,
-            CoordinatorRing ring,
-            Duration connectTimeout,
-            Time time) {
-        this.ring = ring;
-        this.time = time;
+            String name, List<Offer> offers, Connection connection, String defaultKey) {
+        String key = connection.key == null ? defaultKey : connection.key;
+        if (!key.matches("[!-~]*")) {
+            throw new IllegalArgumentException(
+                    "an API key must be printable ASCII, without spaces or line breaks");
+        }
+        this.connection = connection;
+        this.defaultKey = defaultKey;
+        this.time = connection.time;
+        this.ring =
+                new CoordinatorRing(
+                        connection.addresses,
+                        at ->
+                                CoordinatorChannel.create(
+                                        at,
+                                        connection.timeout,
+                                        key,
+                                        connection.transport,
+                                        connection.time));
         this.profile =
                 new Profile(
                         name,
@@ -90,19 +129,32 @@ public final class PoolProvider implements Provider {
                         PARAMETERS,
                         DataUse.NO_TRAINING,
                         Allowance.UNBOUNDED,
-                        new Patience(connectTimeout, Patience.FOREVER, Patience.FOREVER));
+                        new Patience(connection.timeout, Patience.FOREVER, Patience.FOREVER));
     }
 
     /**
-     * Creates a provider for the pool with these coordinators. It connects on the first request.
+     * Creates a provider for the pool with these coordinators. It connects on the first request,
+     * with the API key in {@code SAHKAR_API_KEY} unless {@link #key} sets another.
      *
+     * @param addresses each {@code https://host}, {@code http://host:port}, {@code host:port} or
+     *     {@code host}
      * @throws IllegalArgumentException if an address is invalid
      */
     public static PoolProvider at(String... addresses) {
-        return at(
+        return new PoolProvider(
                 NAME,
-                Arrays.stream(addresses).map(CoordinatorAddress::parse).distinct().toList(),
-                Duration.ofSeconds(5));
+                List.of(),
+                new Connection(
+                        Arrays.stream(addresses)
+                                .map(CoordinatorAddress::parseAny)
+                                .distinct()
+                                .toList(),
+                        Duration.ofSeconds(5),
+                        null,
+                        PoolDefaults.transport(
+                                Arrays.stream(addresses).anyMatch(CoordinatorAddress::isHttps)),
+                        Time.system()),
+                PoolDefaults.key());
     }
 
     /**
@@ -143,26 +195,82 @@ public final class PoolProvider implements Provider {
             String key,
             Transport transport,
             Time time) {
-        if (!key.matches("[!-~]*")) {
-            throw new IllegalArgumentException(
-                    "an API key must be printable ASCII, without spaces or line breaks");
-        }
-        if (addresses.isEmpty()) {
-            throw new IllegalArgumentException("name at least one coordinator");
-        }
-        CoordinatorRing ring =
-                new CoordinatorRing(
-                        addresses,
-                        at -> CoordinatorChannel.create(at, connectTimeout, key, transport, time));
-        return new PoolProvider(name, List.of(), ring, connectTimeout, time);
+        return new PoolProvider(
+                name,
+                List.of(),
+                new Connection(
+                        addresses, connectTimeout, key.isEmpty() ? null : key, transport, time),
+                "");
     }
 
     /**
      * Returns a provider for the same pool that is restricted to these models and their aliases.
      */
     public PoolProvider offering(Offer... offers) {
+        return new PoolProvider(profile.name(), List.of(offers), connection, defaultKey);
+    }
+
+    /** Returns a provider for the same pool under another name, for a client with several pools. */
+    public PoolProvider name(String name) {
+        return new PoolProvider(name, profile.offers(), connection, defaultKey);
+    }
+
+    /**
+     * Returns a provider for the same pool with this API key; empty for none.
+     *
+     * @throws IllegalArgumentException if the key has invalid characters
+     */
+    public PoolProvider key(String key) {
         return new PoolProvider(
-                profile.name(), List.of(offers), ring, profile.patience().connect(), time);
+                profile.name(),
+                profile.offers(),
+                connection.with(key, connection.transport),
+                defaultKey);
+    }
+
+    /** Returns a provider for the same pool that uses this API key unless it has one of its own. */
+    @Internal
+    public PoolProvider defaultKey(String key) {
+        return connection.key == null ? key(key) : this;
+    }
+
+    /**
+     * Returns a provider for the same pool that trusts only this CA certificate, the pool's {@code
+     * ca.pem}.
+     *
+     * @throws IllegalArgumentException if the file contains no certificate
+     */
+    public PoolProvider authority(Path certificate) {
+        try {
+            return new PoolProvider(
+                    profile.name(),
+                    profile.offers(),
+                    connection.with(connection.key, Transport.trusting(certificate)),
+                    defaultKey);
+        } catch (IOException e) {
+            throw new IllegalArgumentException(e.getMessage(), e);
+        }
+    }
+
+    /**
+     * Embeds texts, as {@link coop.sahkar.client.InferenceClient#embed(String, List,
+     * RetrievalOptions)} describes.
+     */
+    public Embeddings embed(String model, List<String> texts, RetrievalOptions options) {
+        return new PoolRetrieval(ring, options).embed(resolve(model), texts);
+    }
+
+    /**
+     * Reranks documents, as {@link coop.sahkar.client.InferenceClient#rerank(String, String, List,
+     * RetrievalOptions)} describes.
+     */
+    public List<RankedDocument> rerank(
+            String model, String query, List<String> documents, RetrievalOptions options) {
+        return new PoolRetrieval(ring, options).rerank(resolve(model), query, documents);
+    }
+
+    private String resolve(String model) {
+        return profile.offer(model).map(Offer::model).orElse(model);
     }
 
     @Override
@@ -196,7 +304,8 @@ public final class PoolProvider implements Provider {
      * @throws InferenceException if no coordinator responds
      */
     public List<ModelInfo> models() {
-        return callAnyCoordinator(channel ->
+        return ring
+                .call(channel ->
                         ModelsGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
                                         time.stretch(RPC_TIMEOUT.toMillis()), TimeUnit.MILLISECONDS)
@@ -217,7 +326,7 @@ public final class PoolProvider implements Provider {
                                 ? GenerationGrpc.getCountTokensMethod()
                                 : RestrictedGenerationGrpc.getCountTokensMethod();
         CountTokensReply reply =
-                callAnyCoordinator(channel ->
+                ring.call(channel ->
                         ClientCalls.blockingUnaryCall(
                                 channel,
                                 method,
@@ -230,28 +339,6 @@ public final class PoolProvider implements Provider {
                     PoolMessages.failure(coop.sahkar.proto.Wire.fromWire(reply.getProblem())));
         }
         return OptionalInt.of(reply.getTokens());
-    }
-
-    /** Runs a unary RPC on the first reachable coordinator. */
-    private <A> A callAnyCoordinator(Function<Channel, A> rpc) {
-        List<String> unreachable = new ArrayList<>();
-        Status lastStatus = Status.UNAVAILABLE;
-        for (CoordinatorChannel coordinator : ring.inOrder()) {
-            try {
-                A reply = rpc.apply(coordinator.channel());
-                ring.prefer(coordinator);
-                return reply;
-            } catch (StatusRuntimeException e) {
-                String address = coordinator.address().toString();
-                lastStatus = e.getStatus();
-                if (lastStatus.getCode() != Status.Code.UNAVAILABLE) {
-                    throw InferenceException.of(
-                            PoolMessages.failure(PoolMessages.problem(lastStatus, address)));
-                }
-                unreachable.add(address);
-            }
-        }
-        throw InferenceException.of(CoordinatorRing.unreachable(unreachable, lastStatus));
     }
 
     @Override

@@ -1,6 +1,8 @@
 package coop.sahkar.client.pool;
 
+import coop.sahkar.client.Progress;
 import coop.sahkar.client.TextPiece;
+import coop.sahkar.client.ToolCall;
 import coop.sahkar.client.pool.CoordinatorCall.Signal;
 import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.AnswerEvent;
@@ -10,6 +12,7 @@ import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
+import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -19,6 +22,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -39,7 +43,7 @@ final class PoolResponse implements Answer {
     private Iterator<CoordinatorChannel> coordinators;
     private final CoordinatorRing ring;
     private final Time time;
-    private final ToolCallExtractor toolCalls;
+    private final OutputSplitter output;
     private @Nullable AnswerEvent pendingEnd;
 
     /** The error from the last coordinator that rejected the request. */
@@ -51,6 +55,8 @@ final class PoolResponse implements Answer {
     private boolean receivedEvent;
     private long lostAtNanos;
     private boolean resuming;
+    private int promptTokens;
+    private Optional<Progress> latestProgress = Optional.empty();
 
     PoolResponse(Call call, CoordinatorRing ring, Time time) {
         this.request = PoolMessages.toMessage(call).toBuilder().setHeartbeats(true).build();
@@ -60,7 +66,7 @@ final class PoolResponse implements Answer {
                         .orElse(null);
         this.ring = ring;
         this.time = time;
-        this.toolCalls = new ToolCallExtractor(call.request().tools());
+        this.output = new OutputSplitter(PoolMessages.offeredTools(call.request()));
         this.coordinators = ring.inOrder().iterator();
         this.current = CoordinatorCall.start(coordinators.next(), request, deadline, time);
     }
@@ -85,9 +91,27 @@ final class PoolResponse implements Answer {
         current.cancel();
     }
 
+    @Override
+    public String takeReasoning() {
+        return output.takeReasoning();
+    }
+
+    @Override
+    public String takeAnswer(String text) {
+        return output.takeAnswer();
+    }
+
+    @Override
+    public Optional<Progress> progress() {
+        return latestProgress;
+    }
+
     private AnswerEvent take(GenerationEvent event) {
         if (event.getEventCase() == GenerationEvent.EventCase.FAILED) {
             return onProblem(coop.sahkar.proto.Wire.fromWire(event.getFailed().getProblem()));
+        }
+        if (event.hasPrefilled()) {
+            latestProgress = PoolMessages.progress(event.getPrefilled(), promptTokens);
         }
         if (event.getPrefilled().hasHeartbeat()) {
             return new AnswerEvent.Alive(); // may precede the start, and commits to no coordinator
@@ -102,7 +126,9 @@ final class PoolResponse implements Answer {
         return switch (event.getEventCase()) {
             case STARTED -> {
                 ring.addDiscovered(event.getStarted().getCoordinatorsList());
-                toolCalls.onStarted(event.getStarted());
+                output.onStarted(event.getStarted());
+                promptTokens = event.getStarted().getPromptTokens();
+                latestProgress = Optional.of(new Progress(Progress.Phase.PREFILL, 0, promptTokens));
                 yield first
                         ? new AnswerEvent.Started(PoolMessages.answering(event.getStarted()))
                         : new AnswerEvent.Alive();
@@ -116,15 +142,23 @@ final class PoolResponse implements Answer {
     private AnswerEvent onDelta(Delta delta) {
         return new AnswerEvent.Piece(
                 new TextPiece(
-                        toolCalls.read(delta.getText()),
-                        delta.getPosition(),
-                        delta.getTokensCount()));
+                        output.read(delta.getText()), delta.getPosition(), delta.getTokensCount()));
     }
 
     /** Text held back as a possible start of a tool call is emitted before the end event. */
     private AnswerEvent onFinished(Finished finished) {
-        String remainingText = toolCalls.flush();
-        AnswerEvent end = PoolMessages.finished(finished, toolCalls.toolCalls());
+        String remainingText = output.flush();
+        List<ToolCall> calls = output.toolCalls();
+        if (request.getRequiredToolsCount() > 0
+                && calls.isEmpty()
+                && finished.getReason() == FinishReason.FINISH_REASON_STOP
+                && finished.getStop().isEmpty()) {
+            return new AnswerEvent.Failed(
+                    Failure.of(
+                            FailureKind.BROKEN,
+                            "The model called no tool, because the pool's release ignores toolChoice; ask its operator to upgrade."));
+        }
+        AnswerEvent end = PoolMessages.finished(finished, calls);
         if (remainingText.isEmpty()) {
             return end;
         }

@@ -1,6 +1,8 @@
 package coop.sahkar.client.provider;
 
+import coop.sahkar.client.Progress;
 import java.time.Duration;
+import java.util.Optional;
 
 /**
  * The event stream of one response from one provider. One thread consumes it; any thread may cancel
@@ -18,4 +20,24 @@ public interface Answer {
 
     /** Cancels the generation at the provider; a blocked consumer soon receives a failure. */
     void cancel();
+
+    /** Returns the reasoning that has arrived since the last call. Called after each event. */
+    default String takeReasoning() {
+        return "";
+    }
+
+    /**
+     * Returns the text, without reasoning, that has arrived since the last call. Called after each
+     * event.
+     *
+     * @param text the text of that event; empty if it has none
+     */
+    default String takeAnswer(String text) {
+        return text;
+    }
+
+    /** Returns the latest progress that the provider has reported. */
+    default Optional<Progress> progress() {
+        return Optional.empty();
+    }
 }

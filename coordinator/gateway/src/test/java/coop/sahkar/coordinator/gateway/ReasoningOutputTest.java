@@ -2,9 +2,9 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.CallRules;
+import coop.sahkar.proto.OutputParser;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Started;

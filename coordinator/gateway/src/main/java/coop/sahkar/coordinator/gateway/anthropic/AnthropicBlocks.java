@@ -2,8 +2,8 @@ package coop.sahkar.coordinator.gateway.anthropic;
 
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.proto.CallReader;
+import coop.sahkar.proto.OutputParser;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.CallRules;
+import coop.sahkar.proto.OutputParser;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
 import coop.sahkar.proto.v1.ChatImage;

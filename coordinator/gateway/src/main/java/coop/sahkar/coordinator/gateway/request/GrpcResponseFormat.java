@@ -37,10 +37,18 @@ public final class GrpcResponseFormat {
                                     parseSchema(request.getJsonSchema(), "json_schema"),
                                     "json_schema");
                 };
-        GenerateRequest.Builder builder = request.toBuilder().clearForm();
+        GenerateRequest.Builder builder = request.toBuilder().clearForm().clearRequiredTools();
         if (request.getSampling().getGrammar().isEmpty()) {
-            ToolReader.Tools tools =
-                    new ToolReader.Tools(readTools(request.getChat()), List.of(), true);
+            List<Tool> offered = readTools(request.getChat());
+            Set<String> names = Set.copyOf(request.getRequiredToolsList());
+            List<Tool> required =
+                    offered.stream().filter(tool -> names.contains(tool.name())).toList();
+            if (required.size() < names.size()) {
+                throw new InvalidRequestException(
+                        "required_tools",
+                        "required_tools names a tool that the chat does not offer.");
+            }
+            ToolReader.Tools tools = new ToolReader.Tools(offered, required, true);
             builder.getSamplingBuilder().setGrammar(tools.grammar(textGrammar));
         }
         return builder.build();

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.gateway.responses;
 
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.coordinator.gateway.core.OutputParser;
 import coop.sahkar.proto.CallReader;
+import coop.sahkar.proto.OutputParser;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -1,8 +1,5 @@
-package coop.sahkar.coordinator.gateway.core;
+package coop.sahkar.proto;
 
-import coop.sahkar.proto.CallReader;
-import coop.sahkar.proto.CallRules;
-import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.ThoughtMarks;
 import java.util.ArrayList;
@@ -18,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * So output is held back from the start of such a call: it counts as reasoning unless the response
  * ends with the call.
  */
+@Internal
 public final class OutputParser {
     /**
      * Newly parsed output.
@@ -188,7 +186,7 @@ public final class OutputParser {
         CallReader parser = new CallReader(CallSyntax.TAGGED, rules);
         List<CallReader.Part> parts = new ArrayList<>(parser.read(text));
         parts.addAll(parser.end());
-        return parts.getLast() instanceof CallReader.Part.Ended
+        return parts.get(parts.size() - 1) instanceof CallReader.Part.Ended
                 && parts.stream().noneMatch(CallReader.Part.Text.class::isInstance);
     }
 }

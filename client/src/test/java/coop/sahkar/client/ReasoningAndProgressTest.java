@@ -1,0 +1,118 @@
+package coop.sahkar.client;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.client.Progress.Phase;
+import coop.sahkar.client.http.FakeService;
+import coop.sahkar.client.http.OpenAiProvider;
+import coop.sahkar.client.provider.DataUse;
+import coop.sahkar.client.provider.Offer;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.Heartbeat;
+import coop.sahkar.proto.v1.Prefilled;
+import coop.sahkar.proto.v1.ProblemCode;
+import coop.sahkar.testing.TestDefaults;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class ReasoningAndProgressTest {
+    private static final InferenceRequest REQUEST = InferenceRequest.ask("tiny", "How many sacks?");
+
+    @Test
+    void aPoolReportsItsWaitsAndThenReasoningApartFromTheAnswer() throws IOException {
+        FakePool.Script script =
+                (request, out) -> {
+                    out.onNext(heartbeat(Heartbeat.newBuilder().setQueuePosition(2)));
+                    out.onNext(heartbeat(Heartbeat.newBuilder().setLoadPercent(0)));
+                    out.onNext(heartbeat(Heartbeat.newBuilder().setLoadPercent(80)));
+                    GenerationEvent.Builder started = FakePool.started().toBuilder();
+                    started.getStartedBuilder()
+                            .getThoughtsBuilder()
+                            .setBegin("<think>")
+                            .setEnd("</think>");
+                    out.onNext(started.build());
+                    int position = 4;
+                    for (String piece :
+                            List.of("<thi", "nk>Six times two.</th", "ink>\n12", " sacks.")) {
+                        out.onNext(FakePool.delta(position++, piece));
+                    }
+                    out.onNext(FakePool.finishedWithStop(4));
+                    out.onCompleted();
+                };
+        List<Progress> waits = new ArrayList<>();
+        StringBuilder reasoning = new StringBuilder();
+        StringBuilder answer = new StringBuilder();
+        try (FakePool pool = new FakePool(script);
+                InferenceClient client =
+                        InferenceClient.builder()
+                                .pool(pool.address())
+                                .time(TestDefaults.TIME)
+                                .build();
+                TokenStream stream =
+                        client.stream(
+                                REQUEST.with(
+                                        GenerationOptions.builder()
+                                                .reasoningEffort(" High")
+                                                .build()))) {
+            stream.onProgress(waits::add)
+                    .onReasoning(reasoning::append)
+                    .onAnswer(answer::append)
+                    .forEachRemaining(piece -> {});
+
+            Completion completion = stream.completion();
+            assertThat(completion.text())
+                    .as("as in released versions")
+                    .isEqualTo("<think>Six times two.</think>\n12 sacks.");
+            assertThat(List.of(completion.reasoning(), reasoning.toString()))
+                    .containsOnly("Six times two.");
+            assertThat(List.of(completion.answer(), answer.toString())).containsOnly("12 sacks.");
+            assertThat(waits)
+                    .containsExactly(
+                            new Progress(Phase.QUEUED, 2, 0),
+                            new Progress(Phase.LOADING, 0, 100),
+                            new Progress(Phase.LOADING, 80, 100),
+                            new Progress(Phase.PREFILL, 0, 4));
+            assertThat(pool.requests.get(0).getChat().getTemplateValuesMap())
+                    .containsEntry("reasoning_effort", "\"high\"");
+        }
+    }
+
+    @Test
+    void aFallbackProvidersReasoningIsApartToo() throws IOException {
+        String thought =
+                "data: {\"choices\":[{\"delta\":{\"reasoning_content\":\"Six times two.\"}}]}\n\n";
+        GenerationEvent refusal = FakePool.failed(ProblemCode.PROBLEM_CODE_MODEL_INCOMPLETE, "", 0);
+        try (FakePool pool =
+                        new FakePool((request, out) -> {
+                            out.onNext(refusal);
+                            out.onCompleted();
+                        });
+                FakeService service =
+                        new FakeService(x -> x.stream().send(thought).sendText("12").done(7, 1));
+                InferenceClient client =
+                        InferenceClient.builder()
+                                .pool(pool.address())
+                                .time(TestDefaults.TIME)
+                                .fallback(
+                                        OpenAiProvider.at(service.url())
+                                                .dataUse(DataUse.NO_TRAINING)
+                                                .time(TestDefaults.TIME)
+                                                .offers(Offer.of("tiny"))
+                                                .build())
+                                .build()) {
+            Completion completion = client.complete(REQUEST);
+
+            assertThat(pool.requests).isNotEmpty();
+            assertThat(completion.reasoning()).isEqualTo("Six times two.");
+            assertThat(completion.answer()).isEqualTo("12").isEqualTo(completion.text());
+        }
+    }
+
+    private static GenerationEvent heartbeat(Heartbeat.Builder beat) {
+        return GenerationEvent.newBuilder()
+                .setPrefilled(Prefilled.newBuilder().setHeartbeat(beat))
+                .build();
+    }
+}
