@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.record.Checkpoint;
@@ -200,4 +201,9 @@ public interface GatewayPool {
      * @return 0 if there is no such model
      */
     int contextLength(String model);
+
+    /** Returns an error with the machines' names, and with what is known about why they failed. */
+    default Problem explain(Problem problem) {
+        return problem;
+    }
 }

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command.NameDevice;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -75,6 +76,12 @@ public final class MemberService extends AdminServiceBase {
         registrations.acquire(
                 caller.account() + "/" + apiKey.issuedBy() + "/" + apiKey.createdBy());
         propose(new RegisterSigningKey(apiKey.id(), key, replace, unixMillis.getAsLong()));
+    }
+
+    /** Names one of the caller's devices, which the caller's API key then belongs to. */
+    public void nameDevice(Caller caller, String deviceId, String name) {
+        writes.acquire(caller.account() + "/names");
+        propose(new NameDevice(caller.key().orElseThrow().id(), deviceId, name.strip()));
     }
 
     /**

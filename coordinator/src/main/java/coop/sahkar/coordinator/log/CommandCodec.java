@@ -69,6 +69,7 @@ public final class CommandCodec {
         switch (command) {
             case Act c -> write(c.command(), entry.setActor(GovernanceAdapter.write(c.actor())));
             case SubmitStatement c -> entry.setSubmitStatement(GovernanceAdapter.write(c));
+            case Command.NameDevice c -> entry.setNameDevice(GovernanceAdapter.write(c));
             case RegisterSigningKey c -> entry.setRegisterSigningKey(GovernanceAdapter.write(c));
             case Command.SealRecord c -> entry.setSealRecord(RecordAdapter.write(c));
             case AdvanceRecord c -> entry.setAdvanceRecord(c.atMillis());
@@ -165,6 +166,7 @@ public final class CommandCodec {
             case CAST_VOTE -> VoteAdapter.read(entry.getCastVote());
             case CLOSE_PROPOSAL -> VoteAdapter.read(entry.getCloseProposal());
             case SUBMIT_STATEMENT -> GovernanceAdapter.read(entry.getSubmitStatement());
+            case NAME_DEVICE -> GovernanceAdapter.read(entry.getNameDevice());
             case REGISTER_SIGNING_KEY -> GovernanceAdapter.read(entry.getRegisterSigningKey());
             case SEAL_RECORD -> RecordAdapter.read(entry.getSealRecord());
             case ADVANCE_RECORD -> new AdvanceRecord(entry.getAdvanceRecord());

@@ -1,15 +1,18 @@
 package coop.sahkar.coordinator.log;
 
 import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.command.Command.NameDevice;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
 import coop.sahkar.coordinator.state.command.Command.SubmitStatement;
 import coop.sahkar.governance.Governance;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.vote.DeviceDetails;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Member.Replacement;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.v1.ActorEntry;
+import coop.sahkar.proto.v1.DeviceNameEntry;
 import coop.sahkar.proto.v1.GovernanceEntry;
 import coop.sahkar.proto.v1.MemberStandingEntry;
 import coop.sahkar.proto.v1.PoolSnapshot;
@@ -59,6 +62,18 @@ final class GovernanceAdapter {
                 entry.getSignature(),
                 entry.getAtMillis(),
                 DeviceLabels.Kind.parse(entry.getKind()));
+    }
+
+    static DeviceNameEntry write(NameDevice name) {
+        return DeviceNameEntry.newBuilder()
+                .setApiKeyId(name.apiKeyId())
+                .setDeviceId(name.deviceId())
+                .setName(name.name())
+                .build();
+    }
+
+    static NameDevice read(DeviceNameEntry entry) {
+        return new NameDevice(entry.getApiKeyId(), entry.getDeviceId(), entry.getName());
     }
 
     static SigningKeyEntry write(RegisterSigningKey register) {
@@ -117,6 +132,14 @@ final class GovernanceAdapter {
                 .map(SigningKey::encoded)
                 .ifPresent(entry::setRecoveryCodeKey);
         member.labels().link().map(SigningKey::encoded).ifPresent(entry::setLinkKey);
+        member.labels()
+                .details()
+                .forEach((id, details) ->
+                        entry.addDeviceDetailsBuilder()
+                                .setId(id)
+                                .setName(details.name())
+                                .setAddedAtMillis(details.addedAtMillis())
+                                .addAllApiKeyIds(details.apiKeyIds()));
         member.replacement()
                 .ifPresent(pending ->
                         entry.setReplacementKey(pending.key().encoded())
@@ -129,6 +152,15 @@ final class GovernanceAdapter {
     }
 
     private static Member read(MemberStandingEntry entry) {
+        SortedMap<String, DeviceDetails> details = new TreeMap<>();
+        entry.getDeviceDetailsList()
+                .forEach(device ->
+                        details.put(
+                                device.getId(),
+                                new DeviceDetails(
+                                        device.getName(),
+                                        device.getAddedAtMillis(),
+                                        device.getApiKeyIdsList())));
         return new Member(
                 entry.getVoting(),
                 entry.getDevicesList().stream().map(SigningKey::new).toList(),
@@ -146,7 +178,8 @@ final class GovernanceAdapter {
                 new DeviceLabels(
                         optionalKey(entry.getRecoveryCodeKey()),
                         optionalKey(entry.getLinkKey()),
-                        entry.getLinkExpiresAtMillis()));
+                        entry.getLinkExpiresAtMillis(),
+                        details));
     }
 
     static Optional<SigningKey> optionalKey(String encoded) {

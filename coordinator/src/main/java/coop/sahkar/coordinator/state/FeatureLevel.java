@@ -80,8 +80,11 @@ public final class FeatureLevel {
     /** Adds the settings for the prefix cache on disk and for the price of cached tokens. */
     public static final int CACHE_SETTINGS = 19;
 
+    /** Adds the names, dates and API keys of members' devices. */
+    public static final int DEVICE_NAMES = 20;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = CACHE_SETTINGS;
+    public static final int SUPPORTED = DEVICE_NAMES;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

@@ -198,4 +198,10 @@ public record PoolState(
                                                                                 .usedAtMillis())
                                                         < ModelUsage.WAIT_LEASE_MILLIS));
     }
+
+    /** Returns the name under which members know a worker's machine, or else its id. */
+    public String machineName(String workerId) {
+        WorkerRecord worker = workers.get(workerId);
+        return worker == null || worker.name().isEmpty() ? workerId : worker.name();
+    }
 }

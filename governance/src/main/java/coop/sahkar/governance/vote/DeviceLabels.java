@@ -1,22 +1,30 @@
 package coop.sahkar.governance.vote;
 
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
 
 /**
- * Which of a member's signing keys are derived from a secret instead of being held by a device.
- * They are added and removed with ordinary statements, so the record needs no other entries, and
- * every released verifier accepts it.
+ * Which of a member's signing keys are derived from a secret instead of being held by a device, and
+ * the details of the devices. They are added and removed with ordinary statements, so the record
+ * needs no other entries, and every released verifier accepts it.
  *
  * @param recoveryCode the key of the recovery code
  * @param link the key of the latest device link, which can add one device
  * @param linkExpiresAtMillis Unix time; 0 once the link is used
+ * @param details by key id; a device from before feature level 20 may have none
  */
 public record DeviceLabels(
-        Optional<SigningKey> recoveryCode, Optional<SigningKey> link, long linkExpiresAtMillis) {
-    public static final DeviceLabels NONE = new DeviceLabels(Optional.empty(), Optional.empty(), 0);
+        Optional<SigningKey> recoveryCode,
+        Optional<SigningKey> link,
+        long linkExpiresAtMillis,
+        SortedMap<String, DeviceDetails> details) {
+    public static final DeviceLabels NONE =
+            new DeviceLabels(Optional.empty(), Optional.empty(), 0, new TreeMap<>());
 
     public static final Duration LINK_VALIDITY = Duration.ofMinutes(15);
 
@@ -48,6 +56,20 @@ public record DeviceLabels(
         }
     }
 
+    public DeviceLabels {
+        details = Collections.unmodifiableSortedMap(new TreeMap<>(details));
+    }
+
+    public DeviceDetails detailsOf(String deviceId) {
+        return details.getOrDefault(deviceId, DeviceDetails.UNKNOWN);
+    }
+
+    public DeviceLabels withDetails(String deviceId, DeviceDetails value) {
+        SortedMap<String, DeviceDetails> all = new TreeMap<>(details);
+        all.put(deviceId, value);
+        return new DeviceLabels(recoveryCode, link, linkExpiresAtMillis, all);
+    }
+
     public Kind kindOf(SigningKey key) {
         if (recoveryCode.equals(Optional.of(key))) {
             return Kind.RECOVERY_CODE;
@@ -64,24 +86,31 @@ public record DeviceLabels(
     public DeviceLabels add(SigningKey key, Kind kind, long nowMillis) {
         return switch (kind) {
             case DEVICE -> this;
-            case RECOVERY_CODE -> new DeviceLabels(Optional.of(key), link, linkExpiresAtMillis);
+            case RECOVERY_CODE ->
+                    new DeviceLabels(Optional.of(key), link, linkExpiresAtMillis, details);
             case LINK ->
                     new DeviceLabels(
-                            recoveryCode, Optional.of(key), nowMillis + LINK_VALIDITY.toMillis());
+                            recoveryCode,
+                            Optional.of(key),
+                            nowMillis + LINK_VALIDITY.toMillis(),
+                            details);
         };
     }
 
     /** Ends the link's validity. */
     public DeviceLabels expireLink() {
-        return new DeviceLabels(recoveryCode, link, 0);
+        return new DeviceLabels(recoveryCode, link, 0, details);
     }
 
     /** Drops the labels of all other keys. */
     public DeviceLabels retain(List<SigningKey> keys) {
         Optional<SigningKey> kept = link.filter(keys::contains);
+        SortedMap<String, DeviceDetails> known = new TreeMap<>(details);
+        known.keySet().retainAll(keys.stream().map(SigningKey::id).toList());
         return new DeviceLabels(
                 recoveryCode.filter(keys::contains),
                 kept,
-                kept.isPresent() ? linkExpiresAtMillis : 0);
+                kept.isPresent() ? linkExpiresAtMillis : 0,
+                known);
     }
 }

@@ -204,6 +204,13 @@ public sealed interface Command {
     }
 
     /**
+     * Names a device, and notes an API key that it is signed in with.
+     *
+     * @param apiKeyId the API key that asked, which identifies the account
+     */
+    record NameDevice(String apiKeyId, String deviceId, String name) implements Command {}
+
+    /**
      * Registers a member's first signing key, or starts the waiting time after which it replaces
      * lost ones.
      *

@@ -106,6 +106,8 @@ final class ActionRecorder {
                     appendIf(recordsAll(), Action.RAISE_LEVEL, Integer.toString(raise.level()));
             // Recovering an API key may displace an operator key that another account issued.
             case Command.SubmitStatement _ -> recordsAll() ? operators(after) : after;
+            // A device's name is its owner's private matter.
+            case Command.NameDevice _ -> after;
             // Their own rules write the entries.
             case Command.OpenProposal _,
                     Command.CastVote _,

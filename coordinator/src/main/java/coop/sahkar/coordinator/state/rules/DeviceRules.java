@@ -1,12 +1,15 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Command.NameDevice;
 import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.coordinator.state.rules.SigningKeyRules.Signed;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.vote.DeviceDetails;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.Member;
@@ -18,10 +21,11 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
- * The rules that keep a member's access: recovery codes, device links, and signing in with a
- * signing key; a pure part of {@link Transition}.
+ * The rules that keep a member's access: recovery codes, device links, the names of devices, and
+ * signing in and out with a signing key; a pure part of {@link Transition}.
  */
 final class DeviceRules {
     private static final int KEY_ID_CHARS = 16;
@@ -88,17 +92,113 @@ final class DeviceRules {
         }
         if (content instanceof Statement.AddDevice add) {
             labels = labels.add(add.key(), kind, signed.atMillis());
+            labels =
+                    kind == Kind.DEVICE
+                            ? dated(state, labels, add.key(), signed.atMillis())
+                            : labels;
+        }
+        if (content instanceof Statement.NewApiKey
+                && hasDetails(state)
+                && labels.kindOf(signed.signer()) == Kind.DEVICE) {
+            DeviceDetails old = labels.detailsOf(signed.signer().id());
+            labels =
+                    labels.withDetails(
+                            signed.signer().id(),
+                            new DeviceDetails(
+                                    old.name(),
+                                    old.addedAtMillis(),
+                                    activeKeys(state, old, apiKeyId(signed))));
         }
         List<SigningKey> devices = new ArrayList<>(member.devices());
         if (devices.remove(signed.signer())) {
             devices.add(signed.signer());
         }
-        return StateChange.withGovernance(
-                state,
-                state.governance()
-                        .withMember(
-                                signed.account().id(),
-                                member.withDevices(devices).withLabels(labels.retain(devices))));
+        PoolState next =
+                SigningKeyRules.with(
+                        state,
+                        signed.account().id(),
+                        member.withDevices(devices).withLabels(labels.retain(devices)));
+        return content instanceof Statement.RemoveDevice remove
+                ? signOut(next, signed, labels.detailsOf(remove.deviceId()))
+                : next;
+    }
+
+    private static boolean hasDetails(PoolState state) {
+        return state.cluster().level() >= FeatureLevel.DEVICE_NAMES;
+    }
+
+    /** Notes when a device was added. */
+    static DeviceLabels dated(PoolState state, DeviceLabels labels, SigningKey key, long atMillis) {
+        return hasDetails(state)
+                ? labels.withDetails(key.id(), new DeviceDetails("", atMillis, List.of()))
+                : labels;
+    }
+
+    /**
+     * Adds a key to a device's, and drops the revoked ones, which keeps the list within an
+     * account's limit.
+     */
+    private static List<String> activeKeys(PoolState state, DeviceDetails device, String added) {
+        return Stream.concat(device.apiKeyIds().stream(), Stream.of(added))
+                .distinct()
+                .filter(id -> state.accounts().findKey(id).filter(ApiKey::isActive).isPresent())
+                .toList();
+    }
+
+    private static PoolState signOut(PoolState before, Signed signed, DeviceDetails device) {
+        PoolState state = before;
+        for (String id : device.apiKeyIds()) {
+            state = AccountRules.revokeKey(state, id, signed.atMillis()).state();
+        }
+        return state;
+    }
+
+    static RuleResult name(PoolState state, NameDevice command) {
+        ApiKey key =
+                state.accounts()
+                        .findKey(command.apiKeyId())
+                        .filter(ApiKey::isActive)
+                        .filter(ApiKey::isOwn)
+                        .orElse(null);
+        if (key == null || !hasDetails(state)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "only a member's own API key names a device, once every coordinator is upgraded");
+        }
+        if (command.name().isEmpty()
+                || command.name().length() > DeviceDetails.MAX_NAME_CHARS
+                || command.name().chars().anyMatch(Character::isISOControl)) {
+            return RuleResult.refuse(
+                    state,
+                    Reason.INVALID,
+                    "a device's name is one line of 1 to %s characters"
+                            .formatted(DeviceDetails.MAX_NAME_CHARS));
+        }
+        Member member = state.governance().member(key.accountId());
+        if (member.devices().stream()
+                .noneMatch(device ->
+                        device.id().equals(command.deviceId())
+                                && member.labels().kindOf(device) == Kind.DEVICE)) {
+            return RuleResult.refuse(state, Reason.NOT_FOUND, "this member has no such device");
+        }
+        DeviceDetails old = member.labels().detailsOf(command.deviceId());
+        DeviceDetails named =
+                new DeviceDetails(
+                        command.name(),
+                        old.addedAtMillis() == 0 ? key.createdAtMillis() : old.addedAtMillis(),
+                        activeKeys(state, old, key.id()));
+        return RuleResult.accept(
+                SigningKeyRules.with(
+                        state,
+                        key.accountId(),
+                        member.withLabels(member.labels().withDetails(command.deviceId(), named))));
+    }
+
+    private static String apiKeyId(Signed signed) {
+        return "key-"
+                + Sha256.hexOf(signed.statement().text().getBytes(StandardCharsets.UTF_8))
+                        .substring(0, KEY_ID_CHARS);
     }
 
     /**
@@ -129,10 +229,7 @@ final class DeviceRules {
                     Reason.INVALID,
                     "only a member with a vote recovers an API key; ask an operator for one");
         }
-        String id =
-                "key-"
-                        + Sha256.hexOf(signed.statement().text().getBytes(StandardCharsets.UTF_8))
-                                .substring(0, KEY_ID_CHARS);
+        String id = apiKeyId(signed);
         List<ApiKey> active =
                 state.accounts().keysOf(account.id()).stream().filter(ApiKey::isActive).toList();
         int limit = AccountRules.MAX_KEYS_PER_ACCOUNT;

@@ -239,6 +239,7 @@ public final class SigningKeyRules {
             PoolState before, String accountId, SigningKey key, long atMillis) {
         PoolState state =
                 cancelReplacement(before, accountId, new Actor(accountId, "", "", atMillis));
+        Member member = state.governance().member(accountId);
         return describe(
                         RecordEntry.of(EntryType.DEVICE_ADDED, atMillis)
                                 .put("member", state.accounts().nameOf(accountId)),
@@ -247,7 +248,10 @@ public final class SigningKeyRules {
                         with(
                                 state,
                                 accountId,
-                                state.governance().member(accountId).withDevices(List.of(key))));
+                                member.withDevices(List.of(key))
+                                        .withLabels(
+                                                DeviceRules.dated(
+                                                        state, member.labels(), key, atMillis))));
     }
 
     static PoolState cancelReplacement(PoolState state, String accountId, Actor actor) {

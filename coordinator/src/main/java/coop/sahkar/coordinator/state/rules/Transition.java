@@ -195,6 +195,7 @@ public final class Transition {
             case CastVote vote -> VoteRules.vote(state, vote);
             case CloseProposal close -> VoteRules.close(state, close, index);
             case SubmitStatement submit -> SigningKeyRules.submit(state, submit);
+            case Command.NameDevice name -> DeviceRules.name(state, name);
             case RegisterSigningKey register -> SigningKeyRules.register(state, register);
             case AdvanceRecord advance -> RecordRules.advance(state, advance.atMillis());
             case Command.SealRecord seal -> RecordRules.seal(state, seal);

@@ -77,6 +77,17 @@ public final class AccountRoutes {
                             .put("created_by", listing.createdBy())
                             .put("created_at", key.createdAtMillis() / 1_000)
                             .put("current", key.hash().equals(currentHash));
+            accounts
+                    .localState()
+                    .governance()
+                    .member(key.accountId())
+                    .labels()
+                    .details()
+                    .values()
+                    .stream()
+                    .filter(device -> device.apiKeyIds().contains(key.id()))
+                    .findFirst()
+                    .ifPresent(device -> item.put("device", device.name()));
             key.servedBy().forEach(item.putArray(ServedBy.FIELD)::add);
         }
         return Json.response(200, json);

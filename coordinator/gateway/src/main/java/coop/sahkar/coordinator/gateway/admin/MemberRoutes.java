@@ -6,13 +6,16 @@ import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.MemberService;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.rules.ElectorateRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
@@ -40,6 +43,8 @@ public final class MemberRoutes {
                 "/v1/account/signing-keys",
                 new AdminEndpoint(
                         Map.of(HttpMethod.GET, this::standing, HttpMethod.POST, this::register)),
+                "/v1/account/signing-keys/{id}",
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::nameDevice)),
                 ApiPaths.SIGNING_KEY_LOOKUP,
                 InvitationRoutes.smallPost(this::lookUp),
                 ApiPaths.STATEMENTS,
@@ -65,7 +70,22 @@ public final class MemberRoutes {
     /** Describes the caller's vote and devices, with what a client needs to sign a statement. */
     private HttpResponse standing(AdminRequest request) {
         Caller caller = request.caller();
-        ObjectNode json = standing(accounts.latestState(), caller.account());
+        PoolState state = accounts.latestState();
+        ObjectNode json = standing(state, caller.account());
+        if (state.cluster().level() >= FeatureLevel.DEVICE_NAMES) {
+            ObjectNode all = json.putObject("device_details");
+            String keyId = caller.key().map(ApiKey::id).orElse("");
+            state.governance()
+                    .member(caller.account())
+                    .labels()
+                    .details()
+                    .forEach((id, details) ->
+                            all.putObject(id)
+                                    .put("name", details.name())
+                                    .put("added_at", details.addedAtMillis() / 1_000)
+                                    .put("api_keys", details.apiKeyIds().size())
+                                    .put("has_this_key", details.apiKeyIds().contains(keyId)));
+        }
         return Json.response(200, json.put("own_key", caller.hasOwnKey()));
     }
 
@@ -99,7 +119,9 @@ public final class MemberRoutes {
         PoolState state =
                 accounts.members()
                         .stateForLookup(
-                                key, body.text("signature", ""), request.context().clientAddress());
+                                key,
+                                body.text("signature", ""),
+                                ClientAddresses.of(request.context()));
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
         MemberService.holders(state, key).forEach(id -> data.add(standing(state, id)));
@@ -138,6 +160,13 @@ public final class MemberRoutes {
         return standing(request);
     }
 
+    private HttpResponse nameDevice(AdminRequest request) {
+        accounts.members()
+                .nameDevice(
+                        request.caller(), request.pathParam("id"), request.body().text("name", ""));
+        return standing(request);
+    }
+
     private HttpResponse submit(AdminRequest request) {
         JsonFields body = request.body();
         long sequence =
@@ -146,7 +175,7 @@ public final class MemberRoutes {
                                 body.text("statement", ""),
                                 body.text("signature", ""),
                                 DeviceLabels.Kind.parse(body.text("kind", "")),
-                                request.context().clientAddress())
+                                ClientAddresses.of(request.context()))
                         .sequence();
         return Json.response(
                 200, Json.object().put("object", "statement").put("sequence", sequence));

@@ -4,6 +4,7 @@ import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.worker.MachineName;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.Member;
@@ -11,13 +12,19 @@ import coop.sahkar.governance.vote.Statement;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import tools.jackson.databind.JsonNode;
 
 /** Creates recovery codes and device links, and signs this machine in with them or with its key. */
 public final class DeviceEnrolment {
     public static final String RECOVERY_CODE_ADVICE =
             "Store the recovery code like a password; it is shown only now. If you lose your devices, it signs you in on the account page, or with 'sahkar join POOL_URL --recovery-code -'.";
+
+    private static final Logger LOG = LoggerFactory.getLogger(DeviceEnrolment.class);
 
     private final PoolHttp pool;
     private final Path keyFile;
@@ -43,8 +50,39 @@ public final class DeviceEnrolment {
     }
 
     /** Creates the secret of a device link, which ends the earlier one. */
-    String createLinkSecret() {
+    public String createLinkSecret() {
         return register(Kind.LINK).linkSecret();
+    }
+
+    /**
+     * Names this machine's device after its host, and marks the API key as its own, unless both are
+     * done.
+     */
+    public void nameDevice() {
+        try {
+            Standing standing = Standing.fetch(pool);
+            String id =
+                    DeviceKey.load(keyFile)
+                            .filter(standing::has)
+                            .map(key -> key.publicKey().id())
+                            .orElse("");
+            JsonNode details = standing.details(id);
+            String name = details.path("name").asString("");
+            if (!id.isEmpty()
+                    && standing.json().has("device_details")
+                    && (name.isEmpty() || !details.path("has_this_key").asBoolean(false))) {
+                String host = MachineName.byDefault(null);
+                pool.post(
+                        Standing.PATH + "/" + id,
+                        Map.of(
+                                "name",
+                                name.isEmpty()
+                                        ? "Command line" + (host.isEmpty() ? "" : " on " + host)
+                                        : name));
+            }
+        } catch (CommandFailure failure) {
+            LOG.debug("this device stays unnamed", failure);
+        }
     }
 
     private KeySeed register(Kind kind) {
@@ -214,6 +252,7 @@ public final class DeviceEnrolment {
         SignedIn signIn(DeviceKey device) {
             String apiKey = ApiKeyFormat.generate(new SecureRandom());
             submit(device, new Statement.NewApiKey(ApiKeyFormat.hash(apiKey)), Kind.DEVICE);
+            new DeviceEnrolment(pool.withKey(apiKey), keyFile, notes).nameDevice();
             return new SignedIn(standing.name(), apiKey);
         }
     }

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.member;
 
 import coop.sahkar.base.ApiKeyFormat;
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.QrRows;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -134,12 +135,11 @@ public final class MemberCommand extends Subcommand {
             case RECOVERY_CODE -> createRecoveryCode();
             case ADD_DEVICE -> sign(new Statement.AddDevice(deviceCode()));
             case REMOVE_DEVICE ->
-                    sign(
-                            new Statement.RemoveDevice(
-                                    argument(
-                                                    "[0-9a-fA-F]{16}",
-                                                    "a device's id, as 'sahkar member' lists it")
-                                            .toLowerCase(Locale.ROOT)));
+                    removeDevice(
+                            argument(
+                                            "[0-9a-fA-F]{16}",
+                                            "a device's id, as 'sahkar member' lists it")
+                                    .toLowerCase(Locale.ROOT));
             case RECOVER -> recover();
             case REPLACE -> sendKey(DeviceKey.loadOrCreate(keyFile()), true);
             case CANCEL_REPLACEMENT -> sign(new Statement.CancelReplacement());
@@ -206,7 +206,13 @@ public final class MemberCommand extends Subcommand {
             return "Device link %s (%s)"
                     .formatted(id, standing.isLinkValid() ? "not used yet" : "no longer valid");
         }
-        return (id.equals(standing.recoveryCode()) ? "Recovery code " : "Device ") + id;
+        JsonNode details = standing.details(id);
+        String name = details.path("name").asString("");
+        long addedAt = details.path("added_at").asLong(0);
+        return (id.equals(standing.recoveryCode()) ? "Recovery code " : "Device ")
+                + id
+                + (name.isEmpty() ? "" : ": " + name)
+                + (addedAt == 0 ? "" : ", since " + HumanFormat.timestamp(addedAt * 1_000));
     }
 
     private DeviceEnrolment enrolment() {
@@ -275,6 +281,7 @@ public final class MemberCommand extends Subcommand {
                 .post(
                         Standing.PATH,
                         Map.of("public_key", key.publicKey().encoded(), "replace", replace));
+        enrolment().nameDevice();
         show();
     }
 
@@ -289,6 +296,24 @@ public final class MemberCommand extends Subcommand {
     private void sign(Statement.Content content) {
         PoolHttp pool = member.http();
         existingKey().submit(pool, Standing.fetch(pool).next(content));
+        show();
+    }
+
+    private void removeDevice(String id) {
+        PoolHttp pool = member.http();
+        Standing standing = Standing.fetch(pool);
+        existingKey().submit(pool, standing.next(new Statement.RemoveDevice(id)));
+        if (standing.details(id).path("has_this_key").asBoolean(false)) {
+            note(
+                    "The device is removed, and its API key, which this command used, is revoked. On a registered device, 'sahkar member recover' signs in again.");
+            return;
+        }
+        if (standing.details(id).path("api_keys").asInt(0) == 0
+                && !id.equals(standing.link())
+                && !id.equals(standing.recoveryCode())) {
+            note(
+                    "The pool does not know this device's API key; if it has one, revoke that with 'sahkar keys'.");
+        }
         show();
     }
 

@@ -32,6 +32,11 @@ record Standing(JsonNode json) {
         return devices().contains(key.publicKey().id());
     }
 
+    /** A device's name, date and API keys; a missing node if they are not known. */
+    JsonNode details(String deviceId) {
+        return json.path("device_details").path(deviceId);
+    }
+
     /** The id of the recovery code's key; empty if there is none. */
     String recoveryCode() {
         return json.path("recovery_code").asString("");

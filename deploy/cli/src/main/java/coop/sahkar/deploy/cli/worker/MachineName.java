@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
 /** Chooses the name under which members see a machine whose donor has set none. */
-final class MachineName {
+public final class MachineName {
     private static final String GENERATED_ID = "w-[a-z0-9]{8}";
 
     private MachineName() {}
@@ -16,7 +16,7 @@ final class MachineName {
     /**
      * Returns the host name; empty if the donor chose the worker's id, or there is no usable one.
      */
-    static String byDefault(@Nullable String workerId) {
+    public static String byDefault(@Nullable String workerId) {
         if (workerId != null && !workerId.matches(GENERATED_ID)) {
             return "";
         }

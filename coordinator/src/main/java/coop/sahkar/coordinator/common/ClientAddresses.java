@@ -1,0 +1,30 @@
+package coop.sahkar.coordinator.common;
+
+import com.linecorp.armeria.server.ServiceRequestContext;
+import io.netty.channel.Channel;
+import io.netty.util.AttributeKey;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.util.Optional;
+
+/** The address of a request's caller, also through a TCP tunnel. */
+public final class ClientAddresses {
+    /** Set on each connection from a tunnel: its caller, who is never on this machine. */
+    public static final AttributeKey<InetSocketAddress> TUNNEL_SOURCE =
+            AttributeKey.valueOf(ClientAddresses.class, "TUNNEL_SOURCE");
+
+    private ClientAddresses() {}
+
+    /** Returns the caller at the tunnel's far end; empty if the request came another way. */
+    public static Optional<InetSocketAddress> tunnelSource(ServiceRequestContext context) {
+        Channel channel = context.log().partial().channel();
+        return Optional.ofNullable(channel == null ? null : channel.attr(TUNNEL_SOURCE).get());
+    }
+
+    /** A tunnel passes a caller's own {@code X-Forwarded-For} on, so that does not count there. */
+    public static InetAddress of(ServiceRequestContext context) {
+        return tunnelSource(context)
+                .map(InetSocketAddress::getAddress)
+                .orElseGet(context::clientAddress);
+    }
+}
