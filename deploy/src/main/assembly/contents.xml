@@ -4,6 +4,12 @@
             <source>${project.basedir}/cli/target/donor-jars.txt</source>
             <outputDirectory>lib</outputDirectory>
         </file>
+        <!-- The parent of the client's POM, for the pool's Maven repository. -->
+        <file>
+            <source>${maven.multiModuleProjectDirectory}/pom.xml</source>
+            <outputDirectory>lib</outputDirectory>
+            <destName>sahkar-parent.pom</destName>
+        </file>
     </files>
     <fileSets>
         <fileSet>

@@ -19,6 +19,7 @@ import coop.sahkar.coordinator.control.ModelFits;
 import coop.sahkar.coordinator.control.ModelsService;
 import coop.sahkar.coordinator.control.PoolService;
 import coop.sahkar.coordinator.control.PoolStatusView;
+import coop.sahkar.coordinator.control.ProblemExplainer;
 import coop.sahkar.coordinator.control.RecordService;
 import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
@@ -60,6 +61,7 @@ import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
@@ -451,6 +453,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 .filter(now -> now.state() == ModelState.MODEL_STATE_LOADING)
                 .mapToInt(Availability::loadPercent)
                 .findFirst();
+    }
+
+    @Override
+    public Problem explain(Problem problem) {
+        return ProblemExplainer.explain(problem, log.state(), liveness);
     }
 
     @Override

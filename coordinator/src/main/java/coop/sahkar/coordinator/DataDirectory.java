@@ -25,7 +25,7 @@ final class DataDirectory implements AutoCloseable {
 
     /** The files that may exist before the first start. */
     private static final String OWN_FILES =
-            "lock|identity.*|surroundings.*|tls|public-address|certificate-options.*";
+            "lock|identity.*|surroundings.*|tls|home|public-address|certificate-options.*";
 
     private final Path path;
     private final FileChannel lockChannel;

@@ -113,6 +113,24 @@ public record MarkedText(String text, List<Mention> mentions) {
         return new Mention(start, end, mention.workerId(), mention.substitute());
     }
 
+    /** Returns a copy that calls each worker by its machine's name instead of its id. */
+    public MarkedText named(UnaryOperator<String> names) {
+        List<MarkedText> parts = new ArrayList<>();
+        int position = 0;
+        for (Mention mention : mentions) {
+            String marked = text.substring(mention.start(), mention.end());
+            parts.add(of(text.substring(position, mention.start())));
+            parts.add(
+                    from(
+                            mention.workerId(),
+                            marked.equals(mention.workerId()) ? names.apply(marked) : marked,
+                            mention.substitute()));
+            position = mention.end();
+        }
+        parts.add(of(text.substring(position)));
+        return join("", parts);
+    }
+
     /** Returns the text for a visitor, given the label of each worker id. */
     public String anonymized(UnaryOperator<String> label) {
         StringBuilder visible = new StringBuilder();

@@ -93,6 +93,10 @@ public final class NetworkErrors {
                             CLOSED),
                     rule("\\bio exception\\b", describe(Status.Code.UNAVAILABLE)));
 
+    /** What a donor does about a line that drops large packets. */
+    public static final String LARGE_PACKETS_REMEDY =
+            "lower the machine's MTU to 1280, or enable MSS clamping in the router";
+
     private NetworkErrors() {}
 
     /** Describes the exception that ended or prevented a connection. */

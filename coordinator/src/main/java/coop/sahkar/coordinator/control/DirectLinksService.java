@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.proto.Limits;
@@ -55,7 +56,11 @@ public final class DirectLinksService extends DirectLinksGrpc.DirectLinksImplBas
                 new Call(
                         request,
                         PeerOrigin.ofCurrentCall(),
-                        context == null ? 0 : context.remoteAddress().getPort(),
+                        context == null
+                                ? 0
+                                : ClientAddresses.tunnelSource(context)
+                                        .orElse(context.remoteAddress())
+                                        .getPort(),
                         out);
         ((ServerCallStreamObserver<RendezvousReply>) out).setOnCancelHandler(() -> forget(call));
         relay.authenticate(request.getWorkerId(), request.getToken())
@@ -106,6 +111,7 @@ public final class DirectLinksService extends DirectLinksGrpc.DirectLinksImplBas
                         .setPeerId(request.getWorkerId())
                         .setMethodValue(request.getMethodValue())
                         .setIpv6(sender.origin.address() instanceof Inet6Address)
+                        .setFromNetwork(!sender.origin.address().isLoopbackAddress())
                         .build());
         return Optional.empty();
     }

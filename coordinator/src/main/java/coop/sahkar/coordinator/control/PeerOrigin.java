@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import java.net.Inet4Address;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -27,7 +28,14 @@ record PeerOrigin(InetAddress address, AddressScope scope, boolean proxied) {
         if (context == null) {
             return LOCAL;
         }
-        InetAddress address = context.clientAddress();
+        InetAddress address = ClientAddresses.of(context);
+        if (ClientAddresses.tunnelSource(context).isPresent()) {
+            // A private source is in the tunnel's network, not in this one.
+            return new PeerOrigin(
+                    address,
+                    AddressScope.INTERNET,
+                    AddressScope.of(address) != AddressScope.INTERNET);
+        }
         String dialed = String.valueOf(context.request().authority());
         return of(
                 new PeerOrigin(address, AddressScope.ofPeer(address), false),

@@ -269,6 +269,7 @@ public final class PoolStatusView {
                                 .setOpenHours(donor.openHours())
                                 .setUnloadIdleSeconds(donor.unloadIdleSeconds()))
                 .setPaused(donor.paused())
+                .setDropsLargePackets(donor.dropsLargePackets())
                 .setResumesAtMillis(donor.resumesAtMillis());
         WorkerPresence live = presence.get(worker.id());
         if (live != null) {
@@ -331,11 +332,12 @@ public final class PoolStatusView {
         Readiness readiness = availability.readiness();
         ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
         copies.apply(model.id()).ifPresent(coverage::setCopy);
+        MarkedText explanation = readiness.explanation().named(state::machineName);
         return coverage.setModelId(model.id())
                 .setBlockCount(model.manifest().blockCount())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
-                .setExplanation(readiness.explanation().text())
-                .addAllExplanationMentions(Wire.mentions(readiness.explanation()))
+                .setExplanation(explanation.text())
+                .addAllExplanationMentions(Wire.mentions(explanation))
                 .setFault(modelFaults.cause(model.id()))
                 .setState(state(model, availability))
                 .setPinned(model.pinned())
@@ -356,7 +358,10 @@ public final class PoolStatusView {
     private ModelStatus modelStatus(PoolState state, ModelRecord model, Availability availability) {
         Readiness readiness = availability.readiness();
         boolean failing = isFailing(model, availability);
-        MarkedText explanation = failing ? MarkedText.of(FAILING) : readiness.explanation();
+        MarkedText explanation =
+                failing
+                        ? MarkedText.of(FAILING)
+                        : readiness.explanation().named(state::machineName);
         ModelManifest manifest = model.manifest();
         return ModelStatus.newBuilder()
                 .setModelId(model.id())

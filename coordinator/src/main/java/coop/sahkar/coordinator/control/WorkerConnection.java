@@ -313,7 +313,9 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         leases().updateDonor(
                         workerId,
                         lease,
-                        old -> old.withTerms(terms.getOpenHours(), terms.getUnloadIdleSeconds()));
+                        old ->
+                                old.withTerms(terms.getOpenHours(), terms.getUnloadIdleSeconds())
+                                        .withLine(report.getDropsLargePackets()));
         leases().setTraits(
                         workerId,
                         lease,

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -63,10 +64,27 @@ final class NotReadyReasons {
             }
         }
         if (reasons.isEmpty()) {
-            return MarkedText.of(
-                    "Workers are about to be told to fetch them; try again in a moment.");
+            return MarkedText.of(unassigned(state, model));
         }
         return MarkedText.join(" ", reasons.subList(0, Math.min(MAX_REASONS, reasons.size())));
+    }
+
+    private static String unassigned(PoolState state, ModelRecord model) {
+        List<String> placed =
+                state.placement().assignments().values().stream()
+                        .flatMap(List::stream)
+                        .map(AssignedShard::modelId)
+                        .distinct()
+                        .sorted()
+                        .toList();
+        return placed.isEmpty() || placed.contains(model.id())
+                ? "Workers are about to be told to fetch them; try again in a moment."
+                : "It has no workers yet, and may have to wait for the memory of %s."
+                        .formatted(
+                                placed.stream()
+                                        .limit(MAX_REASONS)
+                                        .map(ModelNames::of)
+                                        .collect(Collectors.joining(", ")));
     }
 
     /**

@@ -7,8 +7,8 @@ import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.coordinator.copies.ModelCopies;
 import coop.sahkar.coordinator.gateway.alerts.AlertLoop;
 import coop.sahkar.coordinator.gateway.alerts.Webhook;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.deploy.cli.InProcessCli;
@@ -645,7 +645,7 @@ class OnDemandIT {
                         new AlertLoop(
                                 pool.coordinators().getFirst(),
                                 webhook,
-                                PageVisibility.POOL,
+                                GatewayOptions.defaults(),
                                 () ->
                                         new CertificateStatus(
                                                 CertificateStatus.Source.POOL, null, null))) {

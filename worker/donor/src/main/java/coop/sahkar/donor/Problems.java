@@ -19,6 +19,8 @@ public final class Problems {
         /** The worker has stopped, or cannot start. */
         STOPPED,
         CONNECTION,
+        /** The line drops large packets. */
+        LINE,
         SHARD,
         GPU,
         /** The pool has found wrong results. */

@@ -18,6 +18,7 @@ import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CheckRecord;
@@ -47,6 +48,8 @@ import coop.sahkar.worker.agent.control.AssignmentAdapter;
 import coop.sahkar.worker.agent.control.ControlEvents;
 import coop.sahkar.worker.agent.control.ControlLinks;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
+import coop.sahkar.worker.agent.control.LineMonitor;
+import coop.sahkar.worker.agent.control.PoolFinder;
 import coop.sahkar.worker.agent.control.RecordMonitor;
 import coop.sahkar.worker.agent.control.RepairClient;
 import coop.sahkar.worker.agent.control.TicketKeys;
@@ -124,6 +127,7 @@ public final class WorkerNode implements AutoCloseable {
     private final ShardHost host;
     private final WorkerCache cache;
     private final ControlLinks links;
+    private final LineMonitor line;
     private final KnownCoordinators coordinators;
     private final @Nullable URI metricsUrl;
     private final WorkerCertificate certificate;
@@ -239,6 +243,16 @@ public final class WorkerNode implements AutoCloseable {
         HostOptions hostOptions = hostOptions(library);
         this.links = newControlLinks(library, random);
         resources.add(links);
+        this.line = new LineMonitor(links::known, this::onLineChanged, time);
+        resources.add(line);
+        transport
+                .tls()
+                .ifPresent(tls ->
+                        resources.add(
+                                new PoolFinder(
+                                        links,
+                                        InvitationLink.pinOf(tls.credentials().authority()),
+                                        time)));
         this.neighbours = new NeighbourLinks(ring, links, transport, time);
         resources.add(neighbours);
         enableDirectLinks(port, resources);
@@ -501,6 +515,7 @@ public final class WorkerNode implements AutoCloseable {
                         .setCardBytes(gpus.lentBytes())
                         .setCardBytesPerSecond(gpuBytesPerSecond)
                         .setTerms(terms)
+                        .setDropsLargePackets(line.dropsLargePackets())
                         .setSelfTestFailure(host.selfTestFailure())
                         .setCheckRecord(checkRecord)
                         .setHandoverSeconds(handoverSeconds())
@@ -525,6 +540,11 @@ public final class WorkerNode implements AutoCloseable {
     private void onShardsChanged() {
         links.reportNow();
         listener.onShardsChanged(host.shards());
+    }
+
+    private void onLineChanged(boolean dropsLargePackets) {
+        links.reportNow();
+        listener.onLineChanged(dropsLargePackets);
     }
 
     private final class ControlHandler implements ControlEvents {

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.relay;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.relay.RelayListener;
 import coop.sahkar.base.relay.RelayedSockets;
 import coop.sahkar.proto.RelayEndpoint;
@@ -26,6 +27,7 @@ import java.net.Socket;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import org.slf4j.Logger;
@@ -143,6 +145,17 @@ public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoC
                             .formatted(target.coordinator()));
         }
         return address;
+    }
+
+    @Override
+    public Optional<String> publicAddress(String coordinator) {
+        return dialedAddresses.entrySet().stream()
+                .filter(entry ->
+                        entry.getValue().equals(coordinator)
+                                && AddressScope.ofEndpoint(coordinator) == AddressScope.MACHINE)
+                .map(Map.Entry::getKey)
+                .filter(address -> AddressScope.ofEndpoint(address) != AddressScope.MACHINE)
+                .findFirst();
     }
 
     private RelayDial.Builder connectRequest(String coordinator, RelayEndpoint target) {

@@ -171,14 +171,17 @@ final class DirectLinks implements AutoCloseable {
     /** Takes part in a peer's upgrade of its link to this worker. */
     void onCall(String coordinator, RendezvousCall call) {
         if (METHODS.contains(call.getMethod()) && invited.tryAcquire()) {
+            String target =
+                    local.coordinators
+                            .publicAddress(coordinator)
+                            .filter(_ -> call.getFromNetwork())
+                            .orElse(coordinator);
             runInBackground(
                     invited,
                     () ->
                             attempt(
                                     coordinator,
-                                    call.getIpv6()
-                                            ? overIpv6(coordinator).orElse(coordinator)
-                                            : coordinator,
+                                    call.getIpv6() ? overIpv6(target).orElse(target) : target,
                                     call.getPeerId(),
                                     call.getMethod(),
                                     null));
@@ -222,14 +225,17 @@ final class DirectLinks implements AutoCloseable {
                     RelayEndpoint.read(upgrade.peer.endpoint())
                             .orElseThrow(() -> new IOException(upgrade.peer + " has no relay"));
             String coordinator = local.coordinators.dialedAddress(relay);
+            // Over loopback the coordinator cannot see where this worker is.
+            String outside = local.coordinators.publicAddress(coordinator).orElse(coordinator);
             // The JDK prefers IPv4, and behind carrier-grade NAT only IPv6 leads to a home.
             for (String target :
-                    Stream.concat(Stream.of(coordinator), overIpv6(coordinator).stream())
+                    Stream.concat(Stream.of(coordinator, outside), overIpv6(outside).stream())
+                            .distinct()
                             .toList()) {
                 for (DirectLinkMethod method : METHODS) {
                     upgrade.method = method;
                     boolean tried =
-                            (target.equals(coordinator) || !isMapped(method))
+                            (target.equals(outside) || !isMapped(method))
                                     && attempt(
                                             coordinator,
                                             target,

@@ -7,6 +7,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
+import coop.sahkar.coordinator.gateway.completion.InputLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -23,6 +24,8 @@ import coop.sahkar.coordinator.gateway.ollama.OllamaService;
 import coop.sahkar.coordinator.gateway.openai.EmbeddingRequest;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.GenerateRequest;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Base64;
@@ -80,38 +83,25 @@ final class EmbeddingService extends JsonService {
                                     .models()
                                     .parseWithDefaultModel(httpRequest.content().array());
             String name = ollama ? OllamaService.modelName(fields) : fields.text("model", "");
-            ModelResolver models = inference.runner().models();
-            String fixed = models.resolveFixed(name, task -> task != ModelTask.RERANKING);
-            String model = ollama ? OllamaModels.find(models, fixed).getModelId() : fixed;
             String legacyField = ollama ? "prompt" : "content";
             boolean llama = format == Format.LLAMA || (!ollama && fields.has(legacyField));
             if (format != Format.OLLAMA && !fields.has("input")) {
                 fields.object().set("input", fields.get(legacyField));
             }
             if (ollama && isEmptyInput(fields.get("input"))) {
-                return ollamaResponse(new EmbeddingBatch.Result(List.of(), model, 0), name);
+                return ollamaResponse(new EmbeddingBatch.Result(List.of(), model(fields), 0), name);
             }
-            EmbeddingRequest request =
-                    withKeepAlive(
-                            EmbeddingRequest.read(fields, model, RequestIds.of(context)), fields);
-            Function<EmbeddingBatch.Result, HttpResponse> formatter =
+            boolean base64 = EmbeddingRequest.base64(fields.text("encoding_format"));
+            return start(
+                    fields,
+                    RequestIds.of(context),
+                    Callers.of(context),
                     ollama
                             ? result -> ollamaResponse(result, name)
                             : llama
                                     ? EmbeddingService::llamaResponse
-                                    : result -> openAiResponse(result, request.base64());
-            Caller caller = Callers.of(context);
-            boolean truncate = fields.flag("truncate", ollama);
-            if (models.isEncoder(model)) {
-                return embed(request.forEncoder(truncate), caller, formatter);
-            }
-            if (!truncate) {
-                return embed(request, caller, formatter);
-            }
-            return HttpResponse.of(
-                    fitter.truncateInputs(request.texts(), caller)
-                            .thenApply(
-                                    texts -> embed(request.withTexts(texts), caller, formatter)));
+                                    : result -> openAiResponse(result, base64),
+                    ollama ? OllamaErrors::response : OpenAiErrors::response);
         } catch (InvalidRequestException refused) {
             return ollama
                     ? OllamaErrors.response(refused.problem())
@@ -138,16 +128,42 @@ final class EmbeddingService extends JsonService {
                 || (input != null && input.isString() && input.stringValue().isEmpty());
     }
 
-    private HttpResponse embed(
-            EmbeddingRequest request,
+    /**
+     * Embeds the texts of {@code input}.
+     *
+     * @throws InvalidRequestException for the first error found
+     */
+    HttpResponse start(
+            JsonFields fields,
+            String requestId,
             Caller caller,
-            Function<EmbeddingBatch.Result, HttpResponse> formatter) {
-        return inference.startEmbeddings(
-                request.texts(),
-                request.extractor(),
-                caller,
-                formatter,
-                ollama ? OllamaErrors::response : OpenAiErrors::response);
+            Function<EmbeddingBatch.Result, HttpResponse> formatResult,
+            Function<Problem, HttpResponse> formatError) {
+        String model = model(fields);
+        EmbeddingRequest request =
+                withKeepAlive(EmbeddingRequest.read(fields, model, requestId), fields);
+        InputLimits limits = InputLimits.read(fields, ollama);
+        Function<List<GenerateRequest>, HttpResponse> embed =
+                texts ->
+                        inference.startEmbeddings(
+                                texts, request.extractor(), caller, formatResult, formatError);
+        if (inference.runner().models().isEncoder(model)) {
+            return embed.apply(request.forEncoder(limits).texts());
+        }
+        return limits.truncate()
+                ? HttpResponse.of(
+                        fitter.truncateInputs(request.texts(), limits.maxTokens(), caller)
+                                .thenApply(embed))
+                : embed.apply(request.texts());
+    }
+
+    private String model(JsonFields fields) {
+        ModelResolver models = inference.runner().models();
+        String fixed =
+                models.resolveFixed(
+                        ollama ? OllamaService.modelName(fields) : fields.text("model", ""),
+                        task -> task != ModelTask.RERANKING);
+        return ollama ? OllamaModels.find(models, fixed).getModelId() : fixed;
     }
 
     private static HttpResponse openAiResponse(EmbeddingBatch.Result result, boolean base64) {

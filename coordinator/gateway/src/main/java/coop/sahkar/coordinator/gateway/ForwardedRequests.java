@@ -8,6 +8,7 @@ import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ProxiedAddresses;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.gateway.http.ApiDialect;
 import io.netty.util.AttributeKey;
@@ -61,7 +62,7 @@ final class ForwardedRequests {
             HttpService delegate, ServiceRequestContext context, HttpRequest request)
             throws Exception {
         List<String> headers = request.headers().getAll(HttpHeaderNames.X_FORWARDED_FOR);
-        if (headers.isEmpty()) {
+        if (headers.isEmpty() || ClientAddresses.tunnelSource(context).isPresent()) {
             return delegate.serve(context, request);
         }
         InetAddress peer = context.remoteAddress().getAddress();

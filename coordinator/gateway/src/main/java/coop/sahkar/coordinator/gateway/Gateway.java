@@ -273,6 +273,9 @@ public final class Gateway implements AutoCloseable {
                         runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility);
         mountApi(builder, pool, dispatcher, metrics, visibility);
         mount(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
+        InternetContact contact = new InternetContact(pool.time());
+        mount(builder, "/health/reachability", (_, _) -> contact.describe());
+        builder.decorator(contact::serve);
         mountPool(builder, new PoolRoutes(poolMonitor));
         mountAdmin(builder, pool, options, tools, visibility);
         mountGrpc(
@@ -280,7 +283,7 @@ public final class Gateway implements AutoCloseable {
                 pool,
                 new GrpcAccessInterceptor(requesters, metrics::recordRefusedPeer),
                 certificates,
-                new GenerationService(runner, metrics, rateLimiter, images, dispatcher.aliases()));
+                new GenerationService(runner, metrics, rateLimiter, images, dispatcher));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(new HttpAccessInterceptor(requesters));
@@ -308,7 +311,7 @@ public final class Gateway implements AutoCloseable {
      * Returns the addresses to bind. Many clients resolve {@code localhost} to ::1 first, so a
      * loopback gateway also binds ::1, unless the port is taken there.
      */
-    private static List<InetSocketAddress> listenAddresses(String host, int port) {
+    static List<InetSocketAddress> listenAddresses(String host, int port) {
         InetSocketAddress primary = new InetSocketAddress(host, port);
         if (port == 0 || !List.of("127.0.0.1", "localhost").contains(host)) {
             return List.of(primary);

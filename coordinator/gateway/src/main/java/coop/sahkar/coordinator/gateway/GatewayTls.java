@@ -5,14 +5,19 @@ import com.linecorp.armeria.server.ServerBuilder;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.tls.HandshakeLimiter;
 import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
+import coop.sahkar.coordinator.gateway.tls.TunnelHandler;
 import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.v1.IdentityGrpc;
+import io.netty.channel.ChannelPipeline;
 import io.netty.handler.ssl.ClientAuth;
+import io.netty.handler.ssl.SniHandler;
+import java.net.InetSocketAddress;
 import java.security.KeyStore;
+import java.util.function.Consumer;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.KeyManagerFactorySpi;
@@ -38,9 +43,30 @@ final class GatewayTls {
             Runnable onRefusal,
             Time time) {
         HalfOpen halfOpen = new HalfOpen(options.trustedProxies()::contains);
+        GatewayOptions.Tunnel tunnel = options.tunnel();
+        Consumer<ChannelPipeline> fromTunnel =
+                TunnelHandler.installer(tunnel != null && tunnel.proxyProtocol(), time);
+        if (tunnel != null) {
+            builder.https(tunnel.address());
+        }
+        if (options.localAddress() != null) {
+            Gateway.listenAddresses(
+                            options.localAddress().getHostString(),
+                            options.localAddress().getPort())
+                    .forEach(builder::http);
+        }
         builder.childChannelPipelineCustomizer(pipeline -> {
+            if (pipeline.get(SniHandler.class) == null) {
+                pipeline.addFirst(new H2cUpgradeBlocker());
+                return;
+            }
             certificates.install(pipeline);
             pipeline.addLast(new HandshakeLimiter(halfOpen, onRefusal, time));
+            if (tunnel != null
+                    && ((InetSocketAddress) pipeline.channel().localAddress()).getPort()
+                            == tunnel.address().getPort()) {
+                fromTunnel.accept(pipeline);
+            }
         });
         builder.tls(new FixedKeyManagerFactory(tls.keyManager()))
                 .tlsEngineType(TlsEngineType.JDK)

@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.Permit;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -25,9 +26,12 @@ import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.CountTokensReply;
+import coop.sahkar.proto.v1.EmbedReply;
+import coop.sahkar.proto.v1.EmbedRequest;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
+import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import io.grpc.BindableService;
@@ -59,15 +63,17 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final TokenizerClient heads;
     private final ChatImages images;
     private final AliasSelector aliases;
+    private final RetrievalCalls retrieval;
 
     GenerationService(
             GenerationRunner runner,
             GatewayMetrics metrics,
             RateLimiter rateLimiter,
             ChatImages images,
-            AliasSelector aliases) {
+            CompletionDispatcher dispatcher) {
         this.images = images;
-        this.aliases = aliases;
+        this.aliases = dispatcher.aliases();
+        this.retrieval = new RetrievalCalls(dispatcher);
         this.runner = runner;
         this.metrics = metrics;
         this.rateLimiter = rateLimiter;
@@ -119,7 +125,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         }
     }
 
-    /** Returns the same methods under the service name that older coordinators lack. */
+    /** Returns the service whose methods older coordinators lack. */
     BindableService restricted() {
         return new RestrictedGenerationGrpc.RestrictedGenerationImplBase() {
             @Override
@@ -132,6 +138,16 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             public void countTokens(
                     GenerateRequest request, StreamObserver<CountTokensReply> observer) {
                 GenerationService.this.countTokens(request, observer);
+            }
+
+            @Override
+            public void embed(EmbedRequest request, StreamObserver<EmbedReply> observer) {
+                retrieval.embed(request, observer);
+            }
+
+            @Override
+            public void rerank(EmbedRequest request, StreamObserver<EmbedReply> observer) {
+                retrieval.rerank(request, observer);
             }
 
             @Override
@@ -368,7 +384,16 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                     && call.isReady()) {
                 lastHeartbeatMillis = millis;
                 GenerationEvent.Builder event = GenerationEvent.newBuilder();
-                event.getPrefilledBuilder().getHeartbeatBuilder().setReason(reason);
+                Heartbeat.Builder beat =
+                        event.getPrefilledBuilder().getHeartbeatBuilder().setReason(reason);
+                GenerationRun current = run;
+                if (current != null) {
+                    int inPool = current.poolQueuePosition();
+                    beat.setQueuePosition(inPool > 0 ? inPool : current.accountQueuePosition());
+                    if (inPool > 0) {
+                        current.loadPercent().ifPresent(beat::setLoadPercent);
+                    }
+                }
                 call.onNext(event.build());
             }
         }

@@ -19,6 +19,7 @@ import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.v1.CountTokensReply;
+import coop.sahkar.proto.v1.EmbedReply;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.PoolStatus;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
@@ -127,6 +128,7 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
                     switch (marshaller.getMessagePrototype()) {
                         case GenerationEvent _ -> Problems.failedEvent(problem, "");
                         case CountTokensReply _ -> GenerationService.countFailure(problem);
+                        case EmbedReply _ -> RetrievalCalls.failure(problem);
                         case null, default -> null;
                     };
             if (reply != null) {

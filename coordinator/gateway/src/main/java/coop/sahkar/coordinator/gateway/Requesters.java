@@ -5,6 +5,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator.Result;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.access.Requester;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.http.Callers;
@@ -37,6 +38,7 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
     private Requester identify(ServiceRequestContext context, boolean nodesSeeNames) {
         Result authentication = Callers.authenticate(pool.accessControl().authenticator(), context);
         if (options.publicAddress() == null
+                && ClientAddresses.tunnelSource(context).isEmpty()
                 && LocalRequests.isLocal(
                         context.remoteAddress().getAddress(),
                         context.request().headers(),

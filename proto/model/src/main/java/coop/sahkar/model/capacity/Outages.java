@@ -62,10 +62,30 @@ public final class Outages {
                                 Instant.ofEpochMilli(worker.getResumesAtMillis()).plusSeconds(30));
     }
 
+    /** Returns a machine's name, or else its worker's id. */
+    public static String name(WorkerStatus worker) {
+        WorkerHello hello = worker.getHello();
+        return hello.getName().isEmpty() ? hello.getWorkerId() : hello.getName();
+    }
+
+    /** Like {@link #name(WorkerStatus)}, with the id as well if another machine has that name. */
+    public static String name(PoolStatus status, String workerId) {
+        String name =
+                status.getWorkersList().stream()
+                        .filter(worker -> worker.getHello().getWorkerId().equals(workerId))
+                        .map(Outages::name)
+                        .findFirst()
+                        .orElse(workerId);
+        return status.getWorkersList().stream().filter(worker -> name(worker).equals(name)).count()
+                        > 1
+                ? "%s (%s)".formatted(name, workerId)
+                : name;
+    }
+
     /** Returns a machine's name, or else its id, and its owner. */
     public static String label(WorkerStatus worker) {
         WorkerHello hello = worker.getHello();
-        String name = hello.getName().isEmpty() ? hello.getWorkerId() : hello.getName();
+        String name = name(worker);
         return hello.getOwner().isEmpty() ? name : "%s (%s)".formatted(name, hello.getOwner());
     }
 

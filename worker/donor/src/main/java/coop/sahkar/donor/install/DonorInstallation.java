@@ -1,9 +1,12 @@
 package coop.sahkar.donor.install;
 
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.base.process.WindowsProcess;
+import coop.sahkar.base.process.XdgFolders;
+import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -20,7 +23,7 @@ import java.util.Set;
 public record DonorInstallation(Path home) {
     /** The commands that it lacks. They are in the server and lab modules. */
     public static final Set<String> MISSING_COMMANDS =
-            Set.of("coordinator", "demo", "prepare", "bench", "faults", "simulate");
+            Set.of("home", "coordinator", "demo", "prepare", "bench", "faults", "simulate");
 
     /** The installation that is running; empty for a full distribution. */
     public static Optional<DonorInstallation> current() {
@@ -60,7 +63,7 @@ public record DonorInstallation(Path home) {
     /** Runs the installed copy of the pool's installer on this terminal; returns its exit code. */
     public int runInstaller(List<String> arguments) throws InterruptedException {
         try {
-            int exitCode = installer(arguments).start().waitFor();
+            int exitCode = installer(arguments, XdgFolders.data(System.getenv())).start().waitFor();
             return exitCode == ExitCode.OK ? ExitCode.OK : ExitCode.FAILED;
         } catch (IOException e) {
             throw new CommandFailure(
@@ -70,11 +73,35 @@ public record DonorInstallation(Path home) {
         }
     }
 
-    ProcessBuilder installer(List<String> arguments) {
+    ProcessBuilder installer(List<String> arguments, Path data) {
         List<String> command =
                 new ArrayList<>(List.of("sh", home.resolve("bin/install.sh").toString()));
         command.addAll(arguments);
-        return new ProcessBuilder(command).inheritIO();
+        ProcessBuilder script = new ProcessBuilder(command).inheritIO();
+        movedPoolUrl(data).ifPresent(url -> script.environment().put("SAHKAR_POOL_URL", url));
+        return script;
+    }
+
+    /**
+     * A pool that was installed from a private IP address may have got another by DHCP, which its
+     * worker knows.
+     */
+    private Optional<String> movedPoolUrl(Path data) {
+        try {
+            String installed =
+                    Files.readString(home.resolve("pool")).strip().replaceFirst("^https://", "");
+            List<String> known = KnownCoordinators.load(data.resolve("worker")).all();
+            return known.size() == 1 && isLanAddress(installed) && isLanAddress(known.getFirst())
+                    ? Optional.of("https://" + known.getFirst())
+                    : Optional.empty();
+        } catch (IOException _) {
+            return Optional.empty();
+        }
+    }
+
+    private static boolean isLanAddress(String endpoint) {
+        return endpoint.matches("[0-9.]+:[0-9]+")
+                && AddressScope.ofEndpoint(endpoint) == AddressScope.NETWORK;
     }
 
     /** The error for a copy that a pool's installer did not install. */

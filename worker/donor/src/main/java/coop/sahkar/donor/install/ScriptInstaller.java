@@ -104,7 +104,7 @@ public record ScriptInstaller(
     }
 
     private Process start(List<String> words) throws IOException {
-        ProcessBuilder script = installation.orElseThrow().installer(words);
+        ProcessBuilder script = installation.orElseThrow().installer(words, data);
         // A system service has no HOME, and the script finds the installation by it.
         script.environment().put("HOME", file("../../..").toString());
         return script.start();

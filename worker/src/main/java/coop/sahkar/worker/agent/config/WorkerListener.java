@@ -60,4 +60,7 @@ public interface WorkerListener {
      * @param reason empty once the quarantine has ended
      */
     default void onQuarantine(String reason) {}
+
+    /** The line to the coordinator has begun or stopped to drop large packets. */
+    default void onLineChanged(boolean dropsLargePackets) {}
 }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.control;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -60,6 +61,11 @@ public final class ControlLinks implements AutoCloseable {
     private final Set<String> attached = ConcurrentHashMap.newKeySet();
     private volatile List<String> known = List.of();
 
+    /** The advertised addresses of coordinators that this worker reaches over loopback. */
+    private final Set<String> bypassed = new LinkedHashSet<>();
+
+    private String discovered = "";
+
     public ControlLinks(
             WorkerHello hello,
             Supplier<WorkerReport.Builder> reports,
@@ -83,6 +89,28 @@ public final class ControlLinks implements AutoCloseable {
         executor.execute(() -> {
             seeds.addAll(coordinators);
             coordinators.forEach(this::add);
+        });
+    }
+
+    /**
+     * Connects to an address that nobody vouches for; if the pool is there, it replaces the
+     * configured ones.
+     */
+    void tryAddress(String coordinator) {
+        executor.execute(() -> {
+            ControlLink previous =
+                    discovered.equals(coordinator)
+                                    || attached.contains(discovered)
+                                    || seeds.contains(discovered)
+                            ? null
+                            : links.remove(discovered);
+            if (previous != null) {
+                previous.closeSilently();
+            }
+            if (!links.containsKey(coordinator)) {
+                discovered = coordinator;
+                add(coordinator);
+            }
         });
     }
 
@@ -154,7 +182,7 @@ public final class ControlLinks implements AutoCloseable {
     /** Applies a coordinator's member list; drops detached links that are no longer advertised. */
     private void updateMembership(String coordinator, List<String> gateways) {
         advertised.put(coordinator, gateways);
-        gateways.forEach(this::add);
+        gateways.stream().filter(address -> !bypassed.contains(address)).forEach(this::add);
         Set<String> wanted = new LinkedHashSet<>(seeds);
         wanted.addAll(attached);
         advertised.values().forEach(wanted::addAll);
@@ -189,6 +217,15 @@ public final class ControlLinks implements AutoCloseable {
         @Override
         public void onWelcome(String coordinator, Welcome welcome) {
             events.onRelayToken(coordinator, welcome.getRelayToken());
+            if (coordinator.equals(discovered)) {
+                seeds.clear();
+                seeds.add(coordinator);
+            }
+            // The way over the public address is slower, and many routers have none from inside.
+            if (AddressScope.ofEndpoint(coordinator) == AddressScope.MACHINE
+                    && AddressScope.ofEndpoint(welcome.getRelayAddress()) != AddressScope.MACHINE) {
+                bypassed.add(welcome.getRelayAddress());
+            }
             String previous = addressById.put(welcome.getCoordinatorId(), coordinator);
             ControlLink older = previous == null ? null : links.get(previous);
             if (older != null && !previous.equals(coordinator)) {

@@ -78,13 +78,16 @@ public final class AccessTable {
                                     "/v1/messages",
                                     "/v1/embeddings",
                                     "/v1/rerank",
-                                    "/v1/reranking")
+                                    "/v1/reranking",
+                                    "/v2/rerank")
                             .post("/completion", "/infill", "/embedding", "/rerank", "/reranking")
                             .post("/api/chat", "/api/generate", "/api/embed", "/api/embeddings")
                             .grpc(
                                     GenerationGrpc.getGenerateMethod(),
                                     RestrictedGenerationGrpc.getGenerateMethod(),
-                                    RestrictedGenerationGrpc.getGenerateWithImagesMethod()),
+                                    RestrictedGenerationGrpc.getGenerateWithImagesMethod(),
+                                    RestrictedGenerationGrpc.getEmbedMethod(),
+                                    RestrictedGenerationGrpc.getRerankMethod()),
                     row("Count tokens, tokenize", USER)
                             .post(
                                     "/v1/chat/completions/input_tokens",
@@ -125,12 +128,20 @@ public final class AccessTable {
                                     "/install.sh",
                                     "/install.ps1",
                                     "/download/manifest")
-                            .get("/download/{file}", "/download/llama/{release}/{file}"),
+                            .get("/download/{file}", "/download/llama/{release}/{file}")
+                            .get(
+                                    "/maven/coop/sahkar/{artifact}/{file}",
+                                    "/maven/coop/sahkar/{artifact}/{version}/{file}"),
                     row("Describe the pool", ANYONE)
                             .get("/v1/about", "/v1/policy", "/api/version", "/tokenizer_info")
                             .grpc(AccountsGrpc.getGetPolicyMethod()),
                     row("Check health", ANYONE)
-                            .get("/health", "/health/ready", "/health/live", "/health/certificate"),
+                            .get(
+                                    "/health",
+                                    "/health/ready",
+                                    "/health/live",
+                                    "/health/certificate",
+                                    "/health/reachability"),
                     row("Scrape metrics", MONITORING)
                             .get("/metrics")
                             .visitors(LABELS_UNLESS_NONE_AND_PUBLIC),
@@ -225,6 +236,10 @@ public final class AccessTable {
                             .post("/v1/account/signing-keys")
                             .forbidden("Only a member's API key registers a signing key; {caller}.")
                             .level(FeatureLevel.RECORD),
+                    row("Name an own device", MEMBER)
+                            .post("/v1/account/signing-keys/{id}")
+                            .forbidden("Only a member's API key names a device; {caller}.")
+                            .level(FeatureLevel.DEVICE_NAMES),
                     row("Submit a signed statement", ANYONE)
                             .post("/v1/statements")
                             .level(FeatureLevel.RECORD),

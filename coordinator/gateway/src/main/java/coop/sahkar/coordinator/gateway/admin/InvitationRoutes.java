@@ -4,12 +4,11 @@ import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.base.QrRows;
-import coop.sahkar.base.datafolder.CaBootstrap;
-import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.accounts.InvitationService.Listing;
 import coop.sahkar.coordinator.accounts.SignupService;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
@@ -23,7 +22,6 @@ import coop.sahkar.governance.Role;
 import coop.sahkar.proto.Limits;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -72,7 +70,7 @@ public final class InvitationRoutes {
         AccessPolicy access = pool.accessControl().accounts().policy().access();
 
         ObjectNode json = Json.object().put("object", "about");
-        json.put("name", displayName(access));
+        json.put("name", options.poolName(pool));
         json.put("named", !access.profile().name().isEmpty());
         json.put("description", access.profile().description());
         json.put("contact", access.profile().contact());
@@ -84,19 +82,6 @@ public final class InvitationRoutes {
                 "ca_certificate",
                 pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse(null));
         return Json.response(200, json);
-    }
-
-    /** A co-operative whose founder chose no name goes by its public address, if it has one. */
-    private String displayName(AccessPolicy access) {
-        return Optional.of(access.profile().name())
-                .filter(name -> !name.isEmpty())
-                .or(() ->
-                        pool.transport()
-                                .tls()
-                                .map(tls -> tls.self().coop())
-                                .filter(name -> !name.equals(CaBootstrap.DEFAULT_NAME)))
-                .or(() -> Optional.ofNullable(options.publicAddress()).map(PublicAddress::host))
-                .orElse("");
     }
 
     private HttpResponse create(AdminRequest request) {
@@ -143,7 +128,8 @@ public final class InvitationRoutes {
     private HttpResponse check(AdminRequest request) {
         Listing listing =
                 signups.check(
-                        signupBody(request).text("secret", ""), request.context().clientAddress());
+                        signupBody(request).text("secret", ""),
+                        ClientAddresses.of(request.context()));
         ObjectNode json = Json.object().put("invited_by", listing.inviter());
         json.put("role", listing.invitation().role().label());
         return Json.response(
@@ -157,7 +143,7 @@ public final class InvitationRoutes {
                         body.text("name", ""),
                         body.text("secret", ""),
                         body.text("signing_key", ""),
-                        request.context().clientAddress());
+                        ClientAddresses.of(request.context()));
         ObjectNode json = Json.object().put("account", created.account().name());
         return Json.response(
                 200, json.put("role", created.account().role().label()).put("key", created.key()));

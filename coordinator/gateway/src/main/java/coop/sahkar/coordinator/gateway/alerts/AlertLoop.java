@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.gateway.alerts;
 
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
-import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
 import java.io.IOException;
 import java.time.Instant;
@@ -24,6 +24,7 @@ public final class AlertLoop implements AutoCloseable {
 
     private final GatewayPool pool;
     private final Webhook webhook;
+    private final GatewayOptions options;
     private final Supplier<CertificateStatus> webCertificate;
     private final AlertTracker tracker;
     private final PeriodicTask loop;
@@ -34,12 +35,17 @@ public final class AlertLoop implements AutoCloseable {
     public AlertLoop(
             GatewayPool pool,
             Webhook webhook,
-            PageVisibility visibility,
+            GatewayOptions options,
             Supplier<CertificateStatus> webCertificate) {
         this.pool = pool;
         this.webhook = webhook;
+        this.options = options;
         this.webCertificate = webCertificate;
-        this.tracker = new AlertTracker(visibility, pool.time().unixMillis());
+        this.tracker =
+                new AlertTracker(
+                        options.visitorVisibility(),
+                        options.baseUrl(pool),
+                        pool.time().unixMillis());
         this.loop = new PeriodicTask("alerts", pool.time());
         loop.start(this::tick, TICK_MILLIS);
     }
@@ -61,7 +67,11 @@ public final class AlertLoop implements AutoCloseable {
                                 .orElse("");
             }
             if (!pending.isEmpty() && ticksPending++ % TICKS_PER_ATTEMPT == 0) {
-                webhook.send(pending, System.getenv());
+                String name = options.poolName(pool);
+                webhook.send(
+                        (name.isEmpty() ? "Sahkar" : name) + ": " + pending,
+                        options.baseUrl(pool) + "/pool",
+                        System.getenv());
                 pending = "";
             }
         } catch (IOException e) {

@@ -37,6 +37,7 @@ public final class AlertTracker {
     private final PageVisibility visibility;
     private final WorkerPseudonyms pseudonyms =
             new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
+    private final String baseUrl;
     private final long startedAtMillis;
 
     /** The names of the models that the last message left down. */
@@ -57,7 +58,8 @@ public final class AlertTracker {
      *
      * @param visibility what visitors see, since a channel may have readers outside the pool
      */
-    public AlertTracker(PageVisibility visibility, long unixMillis) {
+    public AlertTracker(PageVisibility visibility, String baseUrl, long unixMillis) {
+        this.baseUrl = baseUrl;
         this.visibility = visibility;
         this.startedAtMillis = unixMillis;
     }
@@ -88,7 +90,8 @@ public final class AlertTracker {
                 lines.add(
                         visibility == PageVisibility.NAMES
                                 ? "New proposal %s: %s".formatted(proposal.id(), proposal.reason())
-                                : "A new proposal is open; members can vote on it at /together.");
+                                : "A new proposal is open; members can vote on it at %s/together."
+                                        .formatted(baseUrl));
             }
         }
         certificates.forEach((name, expiry) -> {
@@ -110,8 +113,8 @@ public final class AlertTracker {
         return Optional.of(
                 distinct.stream().limit(MAX_LINES).collect(Collectors.joining("\n"))
                         + (distinct.size() > MAX_LINES
-                                ? "\nAnd %d more; see /operate."
-                                        .formatted(distinct.size() - MAX_LINES)
+                                ? "\nAnd %d more; see %s/operate."
+                                        .formatted(distinct.size() - MAX_LINES, baseUrl)
                                 : ""));
     }
 
@@ -171,7 +174,7 @@ public final class AlertTracker {
                             "%s %s; 'sahkar doctor' says what to do."
                                     .formatted(
                                             visibility == PageVisibility.NAMES
-                                                    ? "Worker " + id
+                                                    ? "Worker " + Outages.name(worker)
                                                     : "A worker",
                                             fault));
                 }
@@ -185,7 +188,7 @@ public final class AlertTracker {
         return switch (visibility) {
             case NAMES -> down(model) + Outages.absences(status, true);
             case POOL -> down(pseudonyms.redact(model)) + Outages.absences(status, false);
-            case NOTHING -> "A model is down; members can see why at /pool.";
+            case NOTHING -> "A model is down; members can see why at %s/pool.".formatted(baseUrl);
         };
     }
 

@@ -14,12 +14,13 @@ import java.util.Map;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Posts text to Discord, Slack or ntfy, each in a form in which it mentions nobody and is not
- * formatted. The URL is a secret, so no message of this class contains its path.
+ * Posts text to Discord, Slack, Mattermost, Rocket.Chat, Google Chat or ntfy, each in a form in
+ * which it mentions nobody and is not formatted. The URL is a secret, so no message of this class
+ * contains its path.
  */
 public record Webhook(URI url) {
-    /** Below Discord's limit, with room for the code fence. */
-    private static final int MAX_CHARS = 1_900;
+    /** Below Discord's limit, with room for the code fence and the link. */
+    private static final int MAX_CHARS = 1_600;
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
@@ -38,25 +39,39 @@ public record Webhook(URI url) {
     /**
      * Sends one message.
      *
+     * @param link follows the message, where a reader can open it
      * @param environment the variables that configure proxies
      * @throws IOException if the service does not accept it
      */
-    public void send(String message, Map<String, String> environment)
+    public void send(String message, String link, Map<String, String> environment)
             throws IOException, InterruptedException {
         String text =
                 message.length() > MAX_CHARS ? message.substring(0, MAX_CHARS) + "..." : message;
 
         ObjectNode json = Json.object();
-        if (url.getPath().matches("^/api(/v\\d+)?/webhooks/.*")) {
-            json.put("content", "```\n" + text.replace('`', '\'') + "\n```")
-                    .putObject("allowed_mentions")
-                    .putArray("parse");
-        } else if (url.getPath().matches("^/services/.*")) {
-            json.put("text", text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;"))
+        String path = url.getPath();
+        String fenced = "```\n" + text.replace('`', '\'') + "\n```\n" + link;
+        if (path.matches("^/api(/v\\d+)?/webhooks/.*")) {
+            json.put("content", fenced).putObject("allowed_mentions").putArray("parse");
+        } else if (path.matches("^/services/.*")) {
+            json.put(
+                            "text",
+                            (text + "\n" + link)
+                                    .replace("&", "&amp;")
+                                    .replace("<", "&lt;")
+                                    .replace(">", "&gt;"))
                     .put("mrkdwn", false)
                     .put("unfurl_links", false);
+        } else if (path.matches(".*/hooks/.+|/v1/spaces/.+/messages")) {
+            // These have no switch for mentions, and some look for them in code too.
+            json.put(
+                    "text",
+                    fenced.replace("@", "@\u200b").replaceAll("<(?=[!#]|users/|http)", "<\u200b"));
         }
-        byte[] body = json.isEmpty() ? text.getBytes(StandardCharsets.UTF_8) : Json.bytes(json);
+        byte[] body =
+                json.isEmpty()
+                        ? (text + "\n" + link).getBytes(StandardCharsets.UTF_8)
+                        : Json.bytes(json);
         try (WebClient web = new WebClient(EnvProxySelector.forPools(environment), null, TIMEOUT)) {
             HttpRequest request =
                     web.newRequest(url)

@@ -1,11 +1,14 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.governance.AccessPolicy;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -15,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  * @param host the address to listen on; loopback by default
  * @param port the TCP port; 0 picks a free one
  * @param extraAddresses further addresses to listen on
+ * @param localAddress a loopback address for plain HTTP beside TLS; null for none
+ * @param tunnel where a TCP tunnel delivers its connections; null for none
  * @param corsOrigins the origins allowed by CORS; "*" for all, empty for none
  * @param downloads what the installer serves; null for no installer
  * @param certificateSource the origin of the certificate for browsers and SDKs
@@ -29,6 +34,8 @@ public record GatewayOptions(
         String host,
         int port,
         List<InetSocketAddress> extraAddresses,
+        @Nullable InetSocketAddress localAddress,
+        @Nullable Tunnel tunnel,
         List<String> corsOrigins,
         @Nullable DownloadSource downloads,
         CertificateSource certificateSource,
@@ -42,6 +49,13 @@ public record GatewayOptions(
 
     /** The CORS wildcard. */
     public static final String ANY_ORIGIN = "*";
+
+    /**
+     * A port whose callers are all elsewhere, although they connect from this machine.
+     *
+     * @param proxyProtocol whether each connection starts with a PROXY header that names its caller
+     */
+    public record Tunnel(InetSocketAddress address, boolean proxyProtocol) {}
 
     public GatewayOptions {
         if (port < 0 || port > 65_535) {
@@ -64,6 +78,14 @@ public record GatewayOptions(
 
     public GatewayOptions withExtraAddresses(List<InetSocketAddress> addresses) {
         return with(b -> b.extraAddresses = List.copyOf(addresses));
+    }
+
+    public GatewayOptions withLocalAddress(@Nullable InetSocketAddress address) {
+        return with(b -> b.localAddress = address);
+    }
+
+    public GatewayOptions withTunnel(@Nullable Tunnel newTunnel) {
+        return with(b -> b.tunnel = newTunnel);
     }
 
     public GatewayOptions withCors(List<String> origins) {
@@ -111,11 +133,30 @@ public record GatewayOptions(
         return scheme + pool.coordinators().stream().findFirst().orElse(host + ":" + port);
     }
 
+    /**
+     * Returns the pool's name. A co-operative whose founder chose none goes by its public address,
+     * if it has one.
+     */
+    public String poolName(GatewayPool pool) {
+        AccessPolicy access = pool.accessControl().accounts().policy().access();
+        return Optional.of(access.profile().name())
+                .filter(name -> !name.isEmpty())
+                .or(() ->
+                        pool.transport()
+                                .tls()
+                                .map(tls -> tls.self().coop())
+                                .filter(name -> !name.equals(CaBootstrap.DEFAULT_NAME)))
+                .or(() -> Optional.ofNullable(publicAddress).map(PublicAddress::host))
+                .orElse("");
+    }
+
     private GatewayOptions with(Consumer<Builder> change) {
         Builder builder = new Builder();
         builder.host = host;
         builder.port = port;
         builder.extraAddresses = extraAddresses;
+        builder.localAddress = localAddress;
+        builder.tunnel = tunnel;
         builder.corsOrigins = corsOrigins;
         builder.downloads = downloads;
         builder.certificateSource = certificateSource;
@@ -134,6 +175,8 @@ public record GatewayOptions(
         String host = "127.0.0.1";
         int port = DEFAULT_PORT;
         List<InetSocketAddress> extraAddresses = List.of();
+        @Nullable InetSocketAddress localAddress;
+        @Nullable Tunnel tunnel;
         List<String> corsOrigins = List.of(ANY_ORIGIN);
         @Nullable DownloadSource downloads;
         CertificateSource certificateSource = new CertificateSource.PoolCa();
@@ -149,6 +192,8 @@ public record GatewayOptions(
                     host,
                     port,
                     extraAddresses,
+                    localAddress,
+                    tunnel,
                     corsOrigins,
                     downloads,
                     certificateSource,

@@ -8,6 +8,7 @@ import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import com.linecorp.armeria.common.stream.StreamMessage;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.proto.tls.HalfOpen;
@@ -56,7 +57,7 @@ final class ArchiveSender {
         if (context.method() == HttpMethod.HEAD) {
             return HttpResponse.of(headers.build());
         }
-        InetAddress client = HalfOpen.network(context.clientAddress());
+        InetAddress client = HalfOpen.network(ClientAddresses.of(context));
         if (!acquire(client)) {
             return OpenAiErrors.httpError(
                             429, "Too many downloads are running; try again shortly.", null)

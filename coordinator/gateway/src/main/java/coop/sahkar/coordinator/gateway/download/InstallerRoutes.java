@@ -9,6 +9,7 @@ import com.linecorp.armeria.common.util.TimeoutMode;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServerListener;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import com.linecorp.armeria.server.file.HttpFile;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
@@ -18,6 +19,7 @@ import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.proto.tls.DownloadSignature;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -25,10 +27,15 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import tools.jackson.databind.node.ObjectNode;
 
 /** The routes of the installer. None needs an API key: they serve only free software. */
 public final class InstallerRoutes {
+    private static final Logger LOG = LoggerFactory.getLogger(InstallerRoutes.class);
+
     /** Limits packing and sending together. The installer resumes a download that exceeds it. */
     private static final Duration TIMEOUT = Duration.ofMinutes(15);
 
@@ -38,6 +45,7 @@ public final class InstallerRoutes {
     private final String version;
     private final Archives archives;
     private final LlamaMirror llama;
+    private final MavenRepository maven;
     private final ArchiveSender sender = new ArchiveSender();
 
     private InstallerRoutes(
@@ -50,6 +58,7 @@ public final class InstallerRoutes {
         this.trusted = trusted;
         version = source.version();
         archives = new Archives(source);
+        maven = new MavenRepository(source);
         llama = new LlamaMirror(source, pool.time());
     }
 
@@ -78,6 +87,11 @@ public final class InstallerRoutes {
         builder.service("/download/{file}", (context, _) -> routes.download(context));
         builder.service(
                 "/download/llama/{release}/{file}", (context, _) -> routes.downloadLlama(context));
+        builder.service(
+                "/maven/coop/sahkar/{artifact}/{file}", (context, _) -> routes.maven(context));
+        builder.service(
+                "/maven/coop/sahkar/{artifact}/{version}/{file}",
+                (context, _) -> routes.maven(context));
         builder.serverListener(
                 ServerListener.builder()
                         .whenStopping(_ -> {
@@ -93,7 +107,8 @@ public final class InstallerRoutes {
         }
         InstallScripts scripts = scripts();
         boolean isTrusted = trusted.getAsBoolean();
-        ObjectNode body = Json.object().put("version", version);
+        ObjectNode body =
+                Json.object().put("version", version).put("maven_version", maven.version());
         Archives.PLATFORMS.stream()
                 .filter(name -> archives.platforms().contains(name) || llama.offers(name))
                 .forEach(body.putArray("platforms")::add);
@@ -169,6 +184,29 @@ public final class InstallerRoutes {
         context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
         String path = context.pathParam("release") + "/" + context.pathParam("file");
         return HttpResponse.of(llama.respond(path, archive -> sender.send(context, archive)));
+    }
+
+    private HttpResponse maven(ServiceRequestContext context) {
+        context.setRequestTimeout(TimeoutMode.SET_FROM_NOW, TIMEOUT);
+        List<String> path =
+                Stream.of("artifact", "version", "file")
+                        .flatMap(name -> Stream.ofNullable(context.pathParam(name)))
+                        .toList();
+        return HttpResponse.of(
+                () -> {
+                    try {
+                        Optional<Path> file = maven.find(path);
+                        return file.isEmpty()
+                                ? notFound()
+                                : HttpFile.of(file.get())
+                                        .asService()
+                                        .serve(context, context.request());
+                    } catch (Exception e) {
+                        LOG.warn("Cannot serve the Java library: {}", e.toString());
+                        return packingFailed();
+                    }
+                },
+                context.blockingTaskExecutor());
     }
 
     private static HttpResponse notFound() {

@@ -279,7 +279,8 @@ public final class GenerationRunner implements AutoCloseable {
      * Returns an error as the caller may see it. Every error about a worker passes here before it
      * is sent.
      */
-    public Problem render(Problem problem, Caller caller) {
+    public Problem render(Problem cause, Caller caller) {
+        Problem problem = pool.explain(cause);
         return showsNames(caller)
                 ? problem
                 : problem.reworded(MarkedText.of(pseudonyms.redact(problem.marked())));

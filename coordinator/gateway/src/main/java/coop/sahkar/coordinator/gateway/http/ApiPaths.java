@@ -24,9 +24,12 @@ public final class ApiPaths {
     /** The fill-in-the-middle endpoint. */
     public static final String INFILL = "/infill";
 
+    /** Cohere's current rerank endpoint, which truncates by default. */
+    public static final String COHERE_RERANK = "/v2/rerank";
+
     /** The paths at which other servers offer reranking. */
     public static final List<String> RERANK =
-            List.of("/rerank", "/reranking", "/v1/rerank", "/v1/reranking");
+            List.of("/rerank", "/reranking", "/v1/rerank", "/v1/reranking", COHERE_RERANK);
 
     private static final String VERSION = "/v1";
     private static final String OLLAMA = "/api/";

@@ -6,6 +6,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import io.netty.util.AttributeKey;
@@ -77,7 +78,7 @@ public final class Callers {
                 authenticator.authenticate(
                         headers.get(HttpHeaderNames.AUTHORIZATION),
                         headers.get(API_KEY_HEADER),
-                        context.clientAddress());
+                        ClientAddresses.of(context));
         if (result instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
             context.setAttr(CALLER, caller);
             context.setAttr(AUTHENTICATOR, authenticator);

@@ -3,17 +3,22 @@ package coop.sahkar.coordinator.gateway.llamaserver;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
+import coop.sahkar.coordinator.gateway.completion.InputLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
+import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
@@ -22,12 +27,12 @@ import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
-import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.proto.v1.TokenChance;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
+import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -74,50 +79,80 @@ public final class RerankService extends JsonService {
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            String model =
-                    dispatcher
-                            .runner()
-                            .models()
-                            .resolveFixed(
-                                    fields.text("model", ""), task -> task != ModelTask.EMBEDDING);
-            String query = fields.text("query");
-            if (query == null || query.isEmpty()) {
-                throw new InvalidRequestException(
-                        "query", "query is missing; give the text to search for.");
-            }
             boolean teiFormat = fields.has("texts");
-            String field = teiFormat ? "texts" : "documents";
-            List<String> documents = readDocuments(fields.get(field));
-            int topN = (int) fields.integer("top_n", 1, Integer.MAX_VALUE).orElse(documents.size());
-            boolean returnDocuments = fields.flag(teiFormat ? "return_text" : "return_documents");
-            String instruction = fields.text("instruction", DEFAULT_INSTRUCTION);
-            boolean encoder = dispatcher.runner().models().isEncoder(model);
+            int topN =
+                    (int) fields.integer("top_n", 1, Integer.MAX_VALUE).orElse(Integer.MAX_VALUE);
+            List<String> echoed =
+                    fields.flag(teiFormat ? "return_text" : "return_documents")
+                            ? readDocuments(fields.get(teiFormat ? "texts" : "documents"))
+                            : List.of();
+            if (ApiPaths.canonical(context.path()).equals(ApiPaths.COHERE_RERANK)
+                    && !fields.has("truncate")) {
+                fields.object().put("truncate", true);
+            }
             String requestId = RequestIds.of(context);
-            List<GenerateRequest> requests =
-                    encoder
-                            ? EmbeddingBatch.encoderRuns(
-                                    batchTemplate(model, query, fields.flag("truncate"), requestId),
-                                    documents)
-                            : documents.stream()
-                                    .map(document ->
-                                            scoringRequest(
-                                                    model, instruction, query, document, requestId))
-                                    .toList();
-            validate(requests, field);
-            return dispatcher.startEmbeddings(
-                    requests,
-                    extractor(field, encoder),
+            return start(
+                    fields,
+                    requestId,
                     Callers.of(context),
-                    result ->
-                            toResponse(
-                                    result,
-                                    teiFormat,
-                                    topN,
-                                    returnDocuments ? documents : List.of()),
+                    result -> toResponse(result, requestId, teiFormat, topN, echoed),
                     OpenAiErrors::response);
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         }
+    }
+
+    /**
+     * Scores the documents; the result has them in their order.
+     *
+     * @throws InvalidRequestException for the first error found
+     */
+    public HttpResponse start(
+            JsonFields fields,
+            String requestId,
+            Caller caller,
+            Function<EmbeddingBatch.Result, HttpResponse> formatResult,
+            Function<Problem, HttpResponse> formatError) {
+        ModelResolver models = dispatcher.runner().models();
+        String model =
+                models.resolveFixed(fields.text("model", ""), task -> task != ModelTask.EMBEDDING);
+        String query = fields.text("query", "");
+        if (query.isEmpty()) {
+            throw new InvalidRequestException(
+                    "query", "query is missing; give the text to search for.");
+        }
+        String field = fields.has("texts") ? "texts" : "documents";
+        List<String> documents = readDocuments(fields.get(field));
+        String instruction = fields.text("instruction", DEFAULT_INSTRUCTION);
+        InputLimits limits = InputLimits.read(fields, false);
+        boolean encoder = models.isEncoder(model);
+        Function<List<String>, HttpResponse> score =
+                texts -> {
+                    List<GenerateRequest> requests =
+                            encoder
+                                    ? EmbeddingBatch.encoderRuns(
+                                            batchTemplate(model, query, limits, requestId), texts)
+                                    : texts.stream()
+                                            .map(text ->
+                                                    scoringRequest(
+                                                            model,
+                                                            instruction,
+                                                            query,
+                                                            text,
+                                                            requestId))
+                                            .toList();
+                    validate(requests, field);
+                    return dispatcher.startEmbeddings(
+                            requests, extractor(field, encoder), caller, formatResult, formatError);
+                };
+        return encoder
+                ? score.apply(documents)
+                : HttpResponse.of(
+                        new ContextTruncator(dispatcher.runner())
+                                .truncateTexts(model, documents, limits.maxTokens(), caller)
+                                .thenApply(score)
+                                .exceptionally(thrown ->
+                                        formatError.apply(InvalidRequestException.unwrap(thrown))));
     }
 
     private static void validate(List<GenerateRequest> requests, String field) {
@@ -147,12 +182,12 @@ public final class RerankService extends JsonService {
     }
 
     private static GenerateRequest batchTemplate(
-            String model, String query, boolean truncate, String requestId) {
+            String model, String query, InputLimits limits, String requestId) {
         GenerateRequest request =
                 GenerateRequest.newBuilder()
                         .setModel(model)
                         .setRequestId(requestId)
-                        .setBatch(TextBatch.newBuilder().setQuery(query).setTruncate(truncate))
+                        .setBatch(limits.newBatch().setQuery(query))
                         .setMaxTokens(1)
                         .build();
         return RequestRules.withSamplingDefaults(request, SEED);
@@ -231,8 +266,16 @@ public final class RerankService extends JsonService {
      *     text-embeddings-inference (TEI)
      */
     private static HttpResponse toResponse(
-            EmbeddingBatch.Result result, boolean teiFormat, int topN, List<String> documents) {
-        ObjectNode json = Json.object().put("object", "list").put("model", result.model());
+            EmbeddingBatch.Result result,
+            String requestId,
+            boolean teiFormat,
+            int topN,
+            List<String> documents) {
+        ObjectNode json =
+                Json.object()
+                        .put("id", requestId)
+                        .put("object", "list")
+                        .put("model", result.model());
         ArrayNode results = json.putArray("results");
         List<float[]> scores = result.vectors();
         IntStream.range(0, scores.size())

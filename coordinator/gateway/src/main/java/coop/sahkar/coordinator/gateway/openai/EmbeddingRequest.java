@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.openai;
 
 import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
+import coop.sahkar.coordinator.gateway.completion.InputLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -9,7 +10,6 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
-import coop.sahkar.proto.v1.TextBatch;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -21,10 +21,9 @@ import tools.jackson.databind.JsonNode;
  * sampled from: that of the prompt's last token, after the output norm.
  *
  * @param texts one single-token generation per input, or the runs of {@link #forEncoder}
- * @param base64 whether to encode the vectors as base64
  * @param dimensions how many leading dimensions to return; 0 for all
  */
-public record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensions) {
+public record EmbeddingRequest(List<GenerateRequest> texts, int dimensions) {
     /** A model with a wider hidden state cannot be published. */
     private static final int MAX_DIMENSIONS = Limits.MAX_WIDTH;
 
@@ -54,22 +53,17 @@ public record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int 
             texts.add(request);
         }
         return new EmbeddingRequest(
-                texts,
-                base64(fields.text("encoding_format")),
-                (int) fields.integer("dimensions", 1, MAX_DIMENSIONS).orElse(0));
+                texts, (int) fields.integer("dimensions", 1, MAX_DIMENSIONS).orElse(0));
     }
 
     /** Returns a copy with truncated inputs. */
     public EmbeddingRequest withTexts(List<GenerateRequest> truncated) {
-        return new EmbeddingRequest(truncated, base64, dimensions);
+        return new EmbeddingRequest(truncated, dimensions);
     }
 
     /** Returns a copy whose inputs are batched for an encoder, which truncates them itself. */
-    public EmbeddingRequest forEncoder(boolean truncate) {
-        GenerateRequest template =
-                texts.getFirst().toBuilder()
-                        .setBatch(TextBatch.newBuilder().setTruncate(truncate))
-                        .build();
+    public EmbeddingRequest forEncoder(InputLimits limits) {
+        GenerateRequest template = texts.getFirst().toBuilder().setBatch(limits.newBatch()).build();
         return withTexts(
                 EmbeddingBatch.encoderRuns(
                         template, texts.stream().map(GenerateRequest::getPrompt).toList()));
@@ -116,7 +110,8 @@ public record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int 
         return RequestRules.withSamplingDefaults(request, SEED);
     }
 
-    private static boolean base64(@Nullable String format) {
+    /** Parses {@code encoding_format}. */
+    public static boolean base64(@Nullable String format) {
         if (format == null || format.equals("float")) {
             return false;
         }

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.gateway.page;
 
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.LinkKinds;
-import coop.sahkar.proto.v1.LinkKind;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -101,16 +100,7 @@ public final class WorkerListing {
     static boolean isRelayed(WorkerStatus worker) {
         return (worker.getPresent() || worker.getLeaving())
                 && worker.getReach() == ReachState.REACH_STATE_RELAYED
-                && !hasOnlyDirectLinks(worker);
-    }
-
-    private static boolean hasOnlyDirectLinks(WorkerStatus worker) {
-        List<PeerLatency> links =
-                worker.getLatenciesList().stream().filter(link -> link.getMicros() > 0).toList();
-        // A link to an advertised endpoint says nothing about the opposite direction.
-        return links.stream().noneMatch(link -> link.getKind() == LinkKind.LINK_KIND_RELAYED)
-                && links.stream()
-                        .anyMatch(link -> link.getKind() != LinkKind.LINK_KIND_UNSPECIFIED);
+                && !LinkKinds.areAllDirect(worker);
     }
 
     static WorkerActivity activity(WorkerStatus worker) {

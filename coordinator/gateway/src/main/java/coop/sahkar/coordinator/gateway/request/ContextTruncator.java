@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.request;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -15,6 +16,7 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.TokenList;
 import coop.sahkar.proto.v1.TokenizeReply;
 import coop.sahkar.proto.v1.TokenizeRequest;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -170,13 +172,13 @@ public final class ContextTruncator {
     }
 
     /**
-     * Truncates the end of each embedding input to the model's context. All must use the same
-     * model.
+     * Truncates the end of each embedding input to the model's context, or to fewer tokens. All
+     * must use the same model.
      */
     public CompletableFuture<List<GenerateRequest>> truncateInputs(
-            List<GenerateRequest> texts, Caller caller) {
+            List<GenerateRequest> texts, int maxTokens, Caller caller) {
         String model = tokenizer.modelId(texts.getFirst().getModel());
-        int contextLength = runner.contextLength(model, caller);
+        int contextLength = (int) Math.min(runner.contextLength(model, caller), maxTokens + 1L);
         if (contextLength == 0
                 || texts.stream().allMatch(text -> surelyFits(text, contextLength))) {
             return completedFuture(texts);
@@ -188,6 +190,41 @@ public final class ContextTruncator {
                                 texts.stream()
                                         .map(text -> truncateInput(route, text, contextLength))
                                         .toList()));
+    }
+
+    /** Returns the first tokens of each text, as text. One that cannot be tokenized stays whole. */
+    public CompletableFuture<List<String>> truncateTexts(
+            String model, List<String> texts, int maxTokens, Caller caller) {
+        if (maxTokens == Integer.MAX_VALUE) {
+            return completedFuture(texts);
+        }
+        return tokenizer
+                .awaitRoute(model, caller)
+                .thenCompose(route ->
+                        TokenizerClient.allOf(
+                                texts.stream()
+                                        .map(text -> truncateText(route, text, maxTokens))
+                                        .toList()));
+    }
+
+    private CompletableFuture<String> truncateText(RouteResult route, String text, int maxTokens) {
+        if (text.getBytes(StandardCharsets.UTF_8).length < maxTokens) {
+            return completedFuture(text);
+        }
+        String start = Truncation.start(text, MAX_TOKENIZE_CHARS);
+        return tokenizer
+                .tokenize(route, TokenizeRequest.newBuilder().setText(start).setWithPieces(true))
+                .thenApply(reply -> {
+                    if (reply.getPiecesCount() <= maxTokens) {
+                        return reply.hasProblem() ? text : start;
+                    }
+                    // The cut may divide a character, and some tokenizers prepend a space.
+                    String kept =
+                            ByteString.copyFrom(reply.getPiecesList().subList(0, maxTokens))
+                                    .toStringUtf8()
+                                    .replaceFirst("\uFFFD+$", "");
+                    return text.startsWith(kept) ? kept : kept.stripLeading();
+                });
     }
 
     private static boolean surelyFits(GenerateRequest text, int contextLength) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.tls;
 
+import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
@@ -7,6 +8,7 @@ import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import java.net.SocketAddress;
+import java.util.Objects;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -28,7 +30,10 @@ public final class HandshakeLimiter extends ChannelInboundHandlerAdapter {
 
     @Override
     public void channelActive(ChannelHandlerContext ctx) {
-        SocketAddress remote = ctx.channel().remoteAddress();
+        SocketAddress remote =
+                Objects.requireNonNullElse(
+                        ctx.channel().attr(ClientAddresses.TUNNEL_SOURCE).get(),
+                        ctx.channel().remoteAddress());
         if (!pendingHandshakes.entered(remote)) {
             onRefusal.run();
             var _ = ctx.close();

@@ -644,6 +644,7 @@ main() {
     user_locale=${LC_ALL:-}
     export LC_ALL=C # In a Turkish locale, for example, [a-z] has no i.
     base_url='@BASE_URL@'
+    base_url=${SAHKAR_POOL_URL:-$base_url} # for an upgrade from a pool whose address has changed
     authority='@AUTHORITY@'
     max_failures=4 # of one download, in a row and without progress
     max_attempts=100

@@ -58,7 +58,7 @@ class AlertTrackerTest {
 
     @Test
     void anOutageAndItsEndAreReportedOnceAndAFlapIsNot() {
-        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, now);
+        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, "https://pool.test", now);
         for (int i = 0; i < 20; i++) {
             assertThat(run(tracker, 2, ModelState.MODEL_STATE_UNAVAILABLE)).isEmpty();
             assertThat(run(tracker, 1, ModelState.MODEL_STATE_ON_DEMAND)).isEmpty();
@@ -75,7 +75,8 @@ class AlertTrackerTest {
     void messagesShowNoMoreThanVisitorsSee() {
         assertThat(
                         run(
-                                        new AlertTracker(PageVisibility.POOL, now),
+                                        new AlertTracker(
+                                                PageVisibility.POOL, "https://pool.test", now),
                                         5,
                                         ModelState.MODEL_STATE_UNAVAILABLE)
                                 .getFirst())
@@ -83,7 +84,8 @@ class AlertTrackerTest {
                 .doesNotContain("w-1", "Kitchen", "asha");
         assertThat(
                         run(
-                                        new AlertTracker(PageVisibility.NOTHING, now),
+                                        new AlertTracker(
+                                                PageVisibility.NOTHING, "https://pool.test", now),
                                         5,
                                         ModelState.MODEL_STATE_UNAVAILABLE)
                                 .getFirst())
@@ -94,7 +96,7 @@ class AlertTrackerTest {
     void anExpiringCertificateIsReportedDailyInItsLastWeek() {
         Map<String, Instant> certificates =
                 Map.of("The HTTPS certificate", Instant.ofEpochMilli(now).plus(Duration.ofDays(9)));
-        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, now);
+        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, "https://pool.test", now);
         assertThat(run(tracker, 2 * 24 * 60, ModelState.MODEL_STATE_READY, certificates)).isEmpty();
         assertThat(run(tracker, 3 * 24 * 60, ModelState.MODEL_STATE_READY, certificates))
                 .hasSize(3)
@@ -103,7 +105,7 @@ class AlertTrackerTest {
 
     @Test
     void aModelThatNeverRanIsNotDown() {
-        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, now);
+        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, "https://pool.test", now);
         PoolStatus.Builder status = status(ModelState.MODEL_STATE_UNAVAILABLE).toBuilder();
         status.getModelsBuilder(0).setFirstLoad(true);
         for (int i = 0; i < 10; i++, now += MINUTE) {
@@ -113,7 +115,7 @@ class AlertTrackerTest {
 
     @Test
     void aDisputeAndAQuarantineAreEachReportedOnce() {
-        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, now);
+        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, "https://pool.test", now);
         PoolStatus.Builder status = status(ModelState.MODEL_STATE_READY).toBuilder();
         status.getWorkersBuilder(0).getChecksBuilder().setDispute("a witness found a difference");
         List<String> messages = new ArrayList<>();

@@ -11,8 +11,12 @@ import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import tools.jackson.databind.json.JsonMapper;
 
 class WebhookTest {
+    private static final String LINK = "https://pool.test/pool";
     private static final String TEXT = "@everyone <!channel> ```[x](y) & \"आशा\"";
 
     /** Returns the body that a server on this machine receives. */
@@ -33,7 +37,7 @@ class WebhookTest {
         server.start();
         try {
             new Webhook(URI.create("http://127.0.0.1:" + server.getAddress().getPort() + path))
-                    .send(TEXT, Map.of());
+                    .send(TEXT, LINK, Map.of());
             return body.join();
         } finally {
             server.stop(0);
@@ -42,13 +46,23 @@ class WebhookTest {
 
     @Test
     void eachServiceGetsTheTextAsText() throws Exception {
-        assertThat(post("/topic", 200)).isEqualTo(TEXT);
+        assertThat(post("/topic", 200)).isEqualTo(TEXT + "\n" + LINK);
         assertThat(post("/api/webhooks/1/secret", 204))
                 .contains(
                         "\"allowed_mentions\":{\"parse\":[]}",
                         "\"```\\n@everyone <!channel> '''[x](y)");
         assertThat(post("/services/T/B/secret", 200))
                 .contains("&lt;!channel&gt;", "&amp;", "\"mrkdwn\":false");
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {"/hooks/secret", "/chat/hooks/id/secret", "/v1/spaces/A/messages?key=k"})
+    void mattermostAndItsKindGetJsonWithoutMentionsAndWithTheLink(String path) throws Exception {
+        assertThat(JsonMapper.shared().readTree(post(path, 200)).path("text").asString())
+                .contains("everyone", "आशा")
+                .doesNotContain("@everyone", "<!channel>")
+                .endsWith("```\n" + LINK);
     }
 
     @Test
@@ -69,7 +83,10 @@ class WebhookTest {
         proxy.start();
         try {
             new Webhook(URI.create("http://me:pass@ntfy.invalid/topic"))
-                    .send(TEXT, Map.of("http_proxy", "127.0.0.1:" + proxy.getAddress().getPort()));
+                    .send(
+                            TEXT,
+                            LINK,
+                            Map.of("http_proxy", "127.0.0.1:" + proxy.getAddress().getPort()));
             assertThat(request.join()).isEqualTo("http://ntfy.invalid/topic Basic bWU6cGFzcw==");
         } finally {
             proxy.stop(0);

@@ -61,6 +61,7 @@ final class WorkerConsole implements WorkerListener {
     private volatile String endpoint = "";
 
     private volatile String workerId = "";
+    private volatile String machineName = "";
     private volatile boolean duplicate;
     private volatile boolean refused;
     private boolean serving;
@@ -95,6 +96,11 @@ final class WorkerConsole implements WorkerListener {
         return problems;
     }
 
+    /** Sets the name under which members see this machine; empty for the worker's id. */
+    void setMachineName(String name) {
+        machineName = name;
+    }
+
     /** Prints a line for the donor. */
     void print(String line) {
         output.accept(line);
@@ -107,7 +113,7 @@ final class WorkerConsole implements WorkerListener {
         output.accept(
                 "Worker %s is ready at %s: lends %s and %d thread%s, computes with %s"
                         .formatted(
-                                self.workerId(),
+                                machineName.isEmpty() ? self.workerId() : machineName,
                                 self.endpoint(),
                                 ByteSizes.format(self.memoryBytes()),
                                 self.threads(),
@@ -135,6 +141,19 @@ final class WorkerConsole implements WorkerListener {
                     Problems.Kind.QUARANTINE,
                     "This worker is %s. Test its memory, undo any overclocking and update its drivers; it returns once it passes the pool's checks"
                             .formatted(reason));
+        }
+    }
+
+    @Override
+    public void onLineChanged(boolean dropsLargePackets) {
+        if (dropsLargePackets) {
+            problems.report(
+                    Problems.Kind.LINE,
+                    "This line drops large packets, as some VPNs and routers do, so downloads and requests stall; "
+                            + NetworkErrors.LARGE_PACKETS_REMEDY);
+        } else {
+            problems.resolve(Problems.Kind.LINE);
+            output.accept("The line no longer drops large packets");
         }
     }
 

@@ -79,6 +79,8 @@ public final class CoordinatorRunner {
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
     @Mixin private TrustedProxyOption trustedProxies = new TrustedProxyOption();
+    @Mixin private ExtraPortOptions extraPorts = new ExtraPortOptions();
+
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
     @Option(
@@ -177,7 +179,7 @@ public final class CoordinatorRunner {
             paramLabel = "URL",
             converter = WebhookConverter.class,
             description =
-                    "Report outages, recoveries, new proposals and expiring certificates to this ntfy topic, or Discord or Slack webhook. Messages show what --public-visibility lets visitors see.")
+                    "Report outages, recoveries, new proposals and expiring certificates to this ntfy topic, or Discord, Slack, Mattermost, Rocket.Chat or Google Chat webhook. Messages show what --public-visibility lets visitors see.")
     private @Nullable Webhook webhook;
 
     @Option(
@@ -236,7 +238,9 @@ public final class CoordinatorRunner {
         expose.check(addresses.saved(), encrypted);
         expose.check(List.of(raftEndpoint), encrypted);
         List<String> conflicts =
-                Stream.of(addresses.listen(), raftEndpoint)
+                Stream.concat(
+                                Stream.of(addresses.listen(), raftEndpoint),
+                                extraPorts.endpoints(addresses.listen(), encrypted).stream())
                         .flatMap(endpoint -> endpoint.bindError().stream())
                         .toList();
         if (!conflicts.isEmpty() && !Coordinator.isRunningIn(dataPath())) {
@@ -403,7 +407,7 @@ public final class CoordinatorRunner {
             coordinator.announce(
                     advertisedAddress, bound.isAdvertisedExplicitly(), SavedSettings.read(folder));
             startBackups(lifetime, coordinator);
-            startUpkeep(lifetime, coordinator, gateway, bound, tools);
+            startUpkeep(lifetime, coordinator, gateway, gatewayOptions, bound, tools);
             started = true;
             printBanner(coordinator, gateway, bound, out, note);
             CertificateOptions.redirectPort(folder, bound)
@@ -420,7 +424,8 @@ public final class CoordinatorRunner {
 
     private GatewayOptions gatewayOptions(
             Path folder, GatewayEndpoints addresses, List<String> origins, Consumer<String> note) {
-        return GatewayOptions.defaults()
+        return extraPorts
+                .applyTo(GatewayOptions.defaults(), addresses.listen())
                 .withAddress(addresses.listen().host(), addresses.listen().port())
                 .withPublicAddress(addresses.publicAddress())
                 .withCertificateSource(CertificateOptions.source(folder, addresses.publicAddress()))
@@ -504,6 +509,7 @@ public final class CoordinatorRunner {
             ResourceScope lifetime,
             Coordinator coordinator,
             Gateway gateway,
+            GatewayOptions options,
             GatewayEndpoints bound,
             OperatorTools tools) {
         var _ =
@@ -518,10 +524,7 @@ public final class CoordinatorRunner {
             var _ =
                     lifetime.add(
                             new AlertLoop(
-                                    coordinator,
-                                    webhook,
-                                    visitors,
-                                    gateway.certificates()::status));
+                                    coordinator, webhook, options, gateway.certificates()::status));
         }
     }
 
