@@ -109,13 +109,13 @@ class OnboardingIT {
             awaitOutput(service, "sahkar invite --role operator");
             assertThat(service.output()).as("what systemd would log").doesNotContain("/invite#");
 
-            succeed(asha, "join", link(server, "--role=operator"), "--name", "asha");
-            Node publisher = sahkar(asha, "publish", Distribution.bundledModel());
-            succeed(bela, "join", link(asha, "--role=member"), "--name", "bela");
-            Node worker = sahkar(bela, "worker", "--threads", "1", "--speed", "1000000000");
+            asha.succeed("join", link(server, "--role=operator"), "--name", "asha");
+            Node publisher = asha.sahkar("publish", Distribution.bundledModel());
+            bela.succeed("join", link(asha, "--role=member"), "--name", "bela");
+            Node worker = bela.sahkar("worker", "--threads", "1", "--speed", "1000000000");
             awaitOutput(worker, SERVING);
             assertThat(TestInternet.awaitExit(publisher)).as(publisher::output).isZero();
-            assertThat(succeed(bela, "complete", "--max-tokens", "4", "A worker")).isNotBlank();
+            assertThat(bela.succeed("complete", "--max-tokens", "4", "A worker")).isNotBlank();
             checkRefusalWithoutKey(internet.addHome("chen"), server);
         });
     }
@@ -127,21 +127,15 @@ class OnboardingIT {
             ca = files.filter(file -> file.endsWith("tls/ca.pem")).findFirst().orElseThrow();
         }
         String pool = TestInternet.FIRST_PUBLIC_ADDRESS + ":443";
-        Node refused = sahkar(stranger, "complete", "-c", pool, "--ca", ca, "A worker");
+        Node refused = stranger.sahkar("complete", "-c", pool, "--ca", ca, "A worker");
         assertThat(TestInternet.awaitExit(refused)).as(refused::output).isNotZero();
         assertThat(refused.output()).contains("SAHKAR_API_KEY", "sahkar join LINK");
     }
 
     private static String link(Machine machine, String role) throws IOException {
-        Node invite = sahkar(machine, "invite", role);
+        Node invite = machine.sahkar("invite", role);
         assertThat(TestInternet.awaitExit(invite)).as(invite::output).isZero();
         return awaitOutput(invite, LINK).group();
-    }
-
-    private static String succeed(Machine machine, Object... arguments) throws IOException {
-        Node command = sahkar(machine, arguments);
-        assertThat(TestInternet.awaitExit(command)).as(command::output).isZero();
-        return command.output();
     }
 
     private void inNamespaces(Story story) throws Exception {
@@ -166,8 +160,7 @@ class OnboardingIT {
         startPebble(ca, roots);
 
         Node coordinator =
-                sahkar(
-                        server,
+                server.sahkar(
                         "coordinator",
                         "init",
                         "--public",
@@ -177,7 +170,7 @@ class OnboardingIT {
                         "--acme-ca",
                         ca.home().resolve("api.pem"));
         String founderLink = awaitOutput(coordinator, LINK).group();
-        Node publisher = sahkar(server, "publish", model);
+        Node publisher = server.sahkar("publish", model);
         awaitOutput(coordinator, "new certificate for " + POOL);
         awaitOutput(coordinator, "Port 80 redirects");
         assertThat(TestInternet.awaitExit(dara.start("curl", "-sSm1", "http://" + POOL)))
@@ -219,13 +212,6 @@ class OnboardingIT {
         String fetchRoot = curl + "/dir && " + curl + ":15000/roots/0 -o root.pem";
         await("Pebble").until(() -> TestInternet.awaitExit(ca.start("sh", "-c", fetchRoot)) == 0);
         Files.write(roots, Files.readAllBytes(ca.home().resolve("root.pem")));
-    }
-
-    private static Node sahkar(Machine machine, Object... arguments) throws IOException {
-        List<Object> command = new ArrayList<>(List.of("JAVA_HOME=" + JAVA_HOME));
-        command.add(Distribution.launcher());
-        command.addAll(List.of(arguments));
-        return machine.start(command.toArray());
     }
 
     /** Opens a link in a browser on the person's machine, and signs up with the machine's name. */

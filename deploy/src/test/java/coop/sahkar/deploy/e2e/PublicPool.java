@@ -75,7 +75,7 @@ final class PublicPool {
         return find("sahkar-join-\\S+", run("identity", "token"));
     }
 
-    private static String find(String regex, String text) {
+    static String find(String regex, String text) {
         return Pattern.compile(regex).matcher(text).results().findFirst().orElseThrow().group();
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.deploy.server.network.NetworkCommand;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -110,12 +111,35 @@ final class TestInternet implements AutoCloseable {
                 "iptables -P FORWARD DROP",
                 "iptables -A FORWARD -i lan -j ACCEPT",
                 "iptables -A FORWARD " + ACCEPT_REPLIES);
+        setHomeAddress(name, HOME_ADDRESS);
+        return newMachine(name);
+    }
+
+    /** Adds a second computer to a home's network, at 192.168.1.11. */
+    Machine addNeighbour(Machine home, String name) throws IOException {
+        addNamespace(name);
+        configure(
+                home.name() + "-router",
+                "ip link add switch type bridge",
+                "ip addr flush dev lan",
+                "ip addr add " + ROUTER_ADDRESS + "/24 dev switch",
+                "ip link add lan2 type veth peer name eth0 netns " + prefix + name,
+                "ip link set lan master switch",
+                "ip link set lan2 master switch up",
+                "ip link set switch up",
+                "iptables -A FORWARD -i switch -j ACCEPT");
+        setHomeAddress(name, "192.168.1.11");
+        return newMachine(name);
+    }
+
+    /** Gives a home computer an address, as a DHCP server does. */
+    void setHomeAddress(String name, String address) throws IOException {
         configure(
                 name,
-                "ip addr add " + HOME_ADDRESS + "/24 dev eth0",
+                "ip addr flush dev eth0",
+                "ip addr add " + address + "/24 dev eth0",
                 "ip link set eth0 up",
                 "ip route add default via " + ROUTER_ADDRESS);
-        return newMachine(name);
     }
 
     /** Creates a namespace that accepts no connections, and returns its public address. */
@@ -187,6 +211,22 @@ final class TestInternet implements AutoCloseable {
                     new ProcessBuilder(wrap(command)).redirectInput(Path.of("/dev/null").toFile());
             nodes.add(Node.start(builder, name + "-" + nodes.size(), folder));
             return nodes.getLast();
+        }
+
+        /** Starts a command of the distribution. */
+        Node sahkar(Object... arguments) throws IOException {
+            return start(
+                    Stream.concat(
+                                    Stream.of(PublicPool.JAVA_HOME, Distribution.launcher()),
+                                    Stream.of(arguments))
+                            .toArray());
+        }
+
+        /** Runs a command of the distribution that must succeed, and returns its output. */
+        String succeed(Object... arguments) throws IOException {
+            Node command = sahkar(arguments);
+            assertThat(awaitExit(command)).as(command::output).isZero();
+            return command.output();
         }
 
         /** Runs a command that must succeed, and returns its output. */

@@ -14,6 +14,8 @@ import org.jline.reader.LineReaderBuilder;
 import org.jline.reader.UserInterruptException;
 import org.jline.terminal.Terminal;
 import org.jline.terminal.TerminalBuilder;
+import org.jline.utils.AttributedString;
+import org.jline.utils.AttributedStyle;
 
 /**
  * The interactive chat loop: reads prompts from the terminal and streams responses until the user
@@ -110,7 +112,14 @@ public final class ChatLoop {
             if (input.startsWith("/")) {
                 runCommand(terminal, input);
             } else {
-                conversation.ask(input, text -> print(terminal, text));
+                conversation.ask(
+                        input,
+                        text -> print(terminal, text),
+                        text ->
+                                print(
+                                        terminal,
+                                        new AttributedString(text, AttributedStyle.DEFAULT.faint())
+                                                .toAnsi(terminal)));
                 println(terminal, "\n");
             }
         } catch (InferenceException.Cancelled cancelled) {

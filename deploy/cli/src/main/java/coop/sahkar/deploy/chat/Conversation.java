@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -60,12 +61,13 @@ public final class Conversation {
     }
 
     /**
-     * Sends a user message and streams the reply to {@code onText}. A failed turn is not added to
-     * the history; a cancelled turn is added with its partial reply.
+     * Sends a user message and streams the reply to {@code onText}, and the reasoning before it to
+     * {@code onReasoning}. A failed turn is not added to the history; a cancelled turn is added
+     * with its partial reply.
      *
      * @throws InferenceException if the generation does not complete
      */
-    public Completion ask(String text, Consumer<String> onText) {
+    public Completion ask(String text, Consumer<String> onText, Consumer<String> onReasoning) {
         ChatMessage question = ChatMessage.user(text, attachments);
         attachments.clear();
         List<ChatMessage> messages = new ArrayList<>();
@@ -77,18 +79,26 @@ public final class Conversation {
         InferenceRequest request = InferenceRequest.chat(model, messages).with(options);
         try (TokenStream stream = client.stream(request)) {
             activeStream = stream;
+            StringBuilder answer = new StringBuilder();
+            AtomicBoolean reasoningIsOpen = new AtomicBoolean();
+            stream.onReasoning(onReasoning.andThen(_ -> reasoningIsOpen.set(true)))
+                    .onAnswer(part -> {
+                        if (reasoningIsOpen.getAndSet(false)) {
+                            onReasoning.accept(System.lineSeparator());
+                        }
+                        answer.append(part);
+                        onText.accept(part);
+                    });
             try {
-                while (stream.hasNext()) {
-                    onText.accept(stream.next().text());
-                }
+                var _ = stream.completion();
             } catch (InferenceException.Cancelled cancelled) {
-                appendTurn(question, stream.textSoFar());
+                appendTurn(question, answer.toString());
                 throw cancelled;
             } finally {
                 activeStream = null;
             }
             Completion completion = stream.completion();
-            appendTurn(question, completion.text());
+            appendTurn(question, completion.answer());
             lastCompletion = completion;
             return completion;
         }

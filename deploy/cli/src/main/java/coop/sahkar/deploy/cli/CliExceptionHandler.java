@@ -17,6 +17,8 @@ import io.grpc.StatusRuntimeException;
 import java.io.PrintWriter;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import picocli.CommandLine;
 import picocli.CommandLine.IExecutionExceptionHandler;
 import picocli.CommandLine.IParameterExceptionHandler;
@@ -27,8 +29,12 @@ import picocli.CommandLine.ParseResult;
 /** Reports any failure as a one-line message and an exit code; {@code -vv} adds the stack trace. */
 final class CliExceptionHandler implements IExecutionExceptionHandler, IParameterExceptionHandler {
     private static final int MAX_CAUSES = 16;
-    private static final String KEY_HINT =
-            " Commands take the key from SAHKAR_API_KEY, or from 'sahkar join LINK'.";
+    private static final String SIGN_IN =
+            "Sign this machine in with 'sahkar join LINK' and a device link from your account page, or set SAHKAR_API_KEY. A worker's install command does not sign you in.";
+
+    /** What the gateway tells HTTP clients, which is no help on the command line. */
+    private static final Pattern HEADER_ADVICE =
+            Pattern.compile("; send one as 'Authorization: Bearer [^']*'\\.?");
 
     @Override
     public int handleExecutionException(
@@ -52,8 +58,10 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
         if (proxy.isPresent()) {
             return new CommandFailure(exitCode(failure), proxy.get(), failure);
         }
-        if (failure instanceof InferenceException.Unauthorized) {
-            return new CommandFailure(exitCode(failure), errorMessage(failure) + KEY_HINT, failure);
+        Matcher header = HEADER_ADVICE.matcher(errorMessage(failure));
+        if (header.find() || failure instanceof InferenceException.Unauthorized) {
+            return new CommandFailure(
+                    exitCode(failure), header.replaceFirst(".") + " " + SIGN_IN, failure);
         }
         return failure instanceof InferenceException.Unreachable
                 ? PoolOptions.find(command)

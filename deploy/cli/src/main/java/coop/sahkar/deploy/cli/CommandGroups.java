@@ -75,6 +75,7 @@ final class CommandGroups {
                     new Group(
                             "Operate a pool",
                             List.of(
+                                    entry("home", PROVIDED),
                                     entry("coordinator", PROVIDED),
                                     entry("publish", PublishCommand.class),
                                     entry("invite", InviteCommand.class),

@@ -4,6 +4,7 @@ import coop.sahkar.deploy.cli.support.CommandProvider;
 import coop.sahkar.deploy.server.coordinator.CoordinatorCommand;
 import coop.sahkar.deploy.server.demo.DemoCommand;
 import coop.sahkar.deploy.server.demo.PrepareCommand;
+import coop.sahkar.deploy.server.home.HomeCommand;
 import java.util.Map;
 
 /** Registers the commands that run a coordinator with {@code sahkar}. */
@@ -13,6 +14,8 @@ public final class ServerCommands implements CommandProvider {
         return Map.of(
                 "coordinator",
                 CoordinatorCommand.class,
+                "home",
+                HomeCommand.class,
                 "demo",
                 DemoCommand.class,
                 "prepare",

@@ -4,6 +4,7 @@ import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.Release;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.ByteSizes;
@@ -95,7 +96,7 @@ public final class StatusReport {
         List<String> lacking = new ArrayList<>();
         for (WorkerStatus worker : status.getWorkersList()) {
             rows(worker).forEach(row -> addRow(table, row));
-            String id = worker.getHello().getWorkerId();
+            String id = Outages.name(worker);
             for (Capability c : Capabilities.named(worker.getMissingCapabilitiesList())) {
                 lacking.add(
                         "%s lacks support for %s; %s".formatted(id, c.description(), c.remedy()));
@@ -118,8 +119,7 @@ public final class StatusReport {
                                                                 : " (claimed, not verified)"),
                                         TreeMap::new,
                                         Collectors.mapping(
-                                                worker -> worker.getHello().getWorkerId(),
-                                                Collectors.joining(", "))));
+                                                Outages::name, Collectors.joining(", "))));
         return lines(
                 workers.entrySet().stream()
                         .map(entry -> "owner %s: %s".formatted(entry.getKey(), entry.getValue()))
@@ -130,13 +130,18 @@ public final class StatusReport {
     static List<String> workerProblems(PoolStatus status) {
         List<String> problems = new ArrayList<>();
         for (WorkerStatus worker : status.getWorkersList()) {
-            String id = worker.getHello().getWorkerId();
+            String id = Outages.name(worker);
             if (worker.getQuarantined()) {
                 problems.add(
                         "%s is %s; it returns once it passes checks"
                                 .formatted(id, quarantine(worker)));
             } else if (!worker.getExcluded().isEmpty()) {
                 problems.add("%s is excluded: %s".formatted(id, worker.getExcluded()));
+            }
+            if (worker.getDropsLargePackets()) {
+                problems.add(
+                        "%s has a line that drops large packets; %s"
+                                .formatted(id, NetworkErrors.LARGE_PACKETS_REMEDY));
             }
             if (!worker.getChecks().getDispute().isEmpty()) {
                 problems.add(
@@ -170,7 +175,7 @@ public final class StatusReport {
             if (worker.getPresent() && new Release(status.getSoftware()).isNewerThan(release)) {
                 problems.add(
                         "%s runs the older sahkar %s; upgrade it"
-                                .formatted(worker.getHello().getWorkerId(), release));
+                                .formatted(Outages.name(worker), release));
             }
         }
         return problems;
@@ -238,7 +243,9 @@ public final class StatusReport {
         WorkerStatus worker = row.worker();
         var hello = worker.getHello();
         table.row(
-                hello.getWorkerId(),
+                hello.getName().isEmpty()
+                        ? hello.getWorkerId()
+                        : "%s (%s)".formatted(hello.getName(), hello.getWorkerId()),
                 hello.getEndpoint(),
                 ByteSizes.format(PoolCapacity.lentBytes(worker)),
                 hello.getThreads(),
@@ -257,7 +264,9 @@ public final class StatusReport {
         if (worker.getOnProbation()) {
             return "awaits a check";
         }
-        return worker.getLeaving() ? "leaving" : worker.getPresent() ? state : "absent";
+        return worker.getLeaving()
+                ? "leaving"
+                : worker.getPresent() ? state : worker.getPaused() ? "paused" : "absent";
     }
 
     private static String reachability(WorkerStatus worker) {
@@ -351,8 +360,8 @@ public final class StatusReport {
             for (PeerLatency latency : worker.getLatenciesList()) {
                 if (++count <= MAX_LINKS) {
                     table.row(
-                            worker.getHello().getWorkerId(),
-                            latency.getWorkerId(),
+                            Outages.name(status, worker.getHello().getWorkerId()),
+                            Outages.name(status, latency.getWorkerId()),
                             LinkKinds.name(latency.getKind()).replace('_', ' '),
                             formatLatency(latency));
                 }
@@ -385,7 +394,9 @@ public final class StatusReport {
             table.row(
                     HumanFormat.duration(repair.getAgoMillis()) + " ago",
                     modelName(repair.getModelId()),
-                    String.join(", ", repair.getLostWorkersList()),
+                    repair.getLostWorkersList().stream()
+                            .map(id -> Outages.name(status, id))
+                            .collect(Collectors.joining(", ")),
                     StatusFields.state(repair),
                     NetworkErrors.rewrite(repair.getCause()));
         }

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.admin;
 
 import coop.sahkar.deploy.cli.admin.StatusReport.Row;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.AuditsStatus;
@@ -86,7 +87,7 @@ final class StatusSummary {
         Table table = new Table("WORKER", "MEMORY", "MODEL", "LAYERS", "STATE");
         for (Row row : rows.subList(0, Math.min(rows.size(), MAX_WORKER_ROWS))) {
             table.row(
-                    row.worker().getHello().getWorkerId(),
+                    Outages.name(status, row.worker().getHello().getWorkerId()),
                     ByteSizes.format(PoolCapacity.lentBytes(row.worker())),
                     row.model(),
                     row.layers(),
@@ -100,7 +101,7 @@ final class StatusSummary {
         return switch (row.state()) {
             case "serving" -> 1;
             case "idle" -> 2;
-            case "absent" -> row.worker().getAssignedCount() > 0 ? 0 : 3;
+            case "absent", "paused" -> row.worker().getAssignedCount() > 0 ? 0 : 3;
             default -> 0;
         };
     }

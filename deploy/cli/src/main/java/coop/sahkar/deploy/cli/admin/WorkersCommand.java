@@ -10,6 +10,9 @@ import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.v1.ExcludeWorkerRequest;
 import coop.sahkar.proto.v1.ForgetWorkerRequest;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import picocli.CommandLine.Command;
@@ -64,7 +67,7 @@ public final class WorkersCommand extends Subcommand {
             paramLabel = "WORKER",
             arity = "0..1",
             defaultValue = "",
-            description = "exclude, readmit, forget: the worker's id.")
+            description = "exclude, readmit, forget: the machine's name, or the worker's id.")
     private String worker = "";
 
     @Option(
@@ -117,7 +120,24 @@ public final class WorkersCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE, "Name the worker; 'sahkar workers' lists them.");
         }
-        return worker;
+        List<String> ids =
+                operator.status().getWorkersList().stream()
+                        .map(WorkerStatus::getHello)
+                        .filter(hello ->
+                                hello.getWorkerId().equals(worker)
+                                        || hello.getName().equalsIgnoreCase(worker))
+                        .map(WorkerHello::getWorkerId)
+                        .toList();
+        if (ids.isEmpty() || ids.contains(worker)) {
+            return worker;
+        }
+        if (ids.size() > 1) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Several machines are called %s; name one by its id: %s."
+                            .formatted(worker, String.join(", ", ids)));
+        }
+        return ids.getFirst();
     }
 
     private void excludeOrReadmit(boolean readmit) {

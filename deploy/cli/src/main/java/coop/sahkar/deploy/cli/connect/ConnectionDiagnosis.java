@@ -4,6 +4,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.install.Advice;
+import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -98,8 +99,13 @@ public final class ConnectionDiagnosis {
                     "No coordinator answers at %s: unknown host %s; check --coordinator."
                             .formatted(address, address.host());
             case CONNECTION_REFUSED ->
-                    "No coordinator answers at %s: nothing listens there; %s, or name another with --coordinator."
-                            .formatted(address, Advice.START_COORDINATOR.text());
+                    "No coordinator answers at %s: nothing listens there; %s, or name another with --coordinator.%s"
+                            .formatted(
+                                    address,
+                                    Advice.START_COORDINATOR.text(),
+                                    Endpoint.isLoopbackLiteral(address.toString())
+                                            ? ""
+                                            : " If it runs, it may serve only its own machine: stop it, and run 'sahkar home' there.");
             case NO_RESPONSE ->
                     "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
                             .formatted(address);

@@ -68,7 +68,7 @@ public final class OperatorOptions {
 
     /** Creates an inference client for the same pool and key. */
     public InferenceClient client() {
-        return pool.client(key.value());
+        return pool.client(new MemberAccess(pool, key.value()).key());
     }
 
     /** Fetches the pool status from the first available coordinator. */

@@ -59,6 +59,7 @@ public class PoolOptions {
     private @Nullable Path data;
     private @Nullable Boolean localPlaintext;
     private @Nullable Boolean publicCa;
+    private final Map<List<String>, List<String>> located = new ConcurrentHashMap<>();
 
     /** Finds a command's pool options, searching nested mixins. */
     public static Optional<PoolOptions> find(CommandSpec command) {
@@ -189,13 +190,16 @@ public class PoolOptions {
     }
 
     private Optional<Path> localCa() {
+        return savedCa().filter(_ -> !isLocalPlaintext());
+    }
+
+    private Optional<Path> savedCa() {
         return NODE_KINDS.stream()
                 .map(node -> NodeMembership.load(nodeFolder(node)))
                 .filter(NodeMembership::hasCertificate)
                 .map(NodeMembership::caCertificate)
                 .findFirst()
-                .or(() -> savedAccount().flatMap(SavedAccount::caFile))
-                .filter(_ -> !isLocalPlaintext());
+                .or(() -> savedAccount().flatMap(SavedAccount::caFile));
     }
 
     /**
@@ -245,7 +249,7 @@ public class PoolOptions {
 
     public List<CoordinatorAddress> addresses() {
         try {
-            return (usesDefaultAddresses() ? knownAddresses() : coordinators)
+            return (usesDefaultAddresses() ? locatedAddresses() : coordinators)
                     .stream()
                             .map(text ->
                                     resolved.computeIfAbsent(
@@ -255,6 +259,15 @@ public class PoolOptions {
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--coordinator: " + e.getMessage() + ".", e);
         }
+    }
+
+    /** Searches at most once for each set of saved addresses. */
+    private List<String> locatedAddresses() {
+        return located.computeIfAbsent(
+                knownAddresses(),
+                known ->
+                        PoolLocator.locate(
+                                nodeFolder(""), savedCa().map(PoolHttp::pinOf).orElse(""), known));
     }
 
     /** The coordinator addresses that this machine's nodes know. */

@@ -12,6 +12,7 @@ import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.NetworkErrors;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
@@ -383,18 +384,36 @@ public final class Diagnosis {
             add(
                     Urgency.NOW,
                     FindingType.WORKER_DISPUTED,
-                    Map.of("worker", id, "reason", worker.getChecks().getDispute()));
+                    Map.of(
+                            "worker",
+                            id,
+                            "machine",
+                            Outages.name(worker),
+                            "reason",
+                            worker.getChecks().getDispute()));
         }
         if (worker.getQuarantined() && (worker.getPresent() || local || layersMissing)) {
             add(
                     layersMissing ? Urgency.NOW : Urgency.SOON,
                     FindingType.WORKER_QUARANTINED,
-                    Map.of("worker", id, "reason", StatusReport.quarantine(worker)));
+                    Map.of(
+                            "worker",
+                            id,
+                            "machine",
+                            Outages.name(worker),
+                            "reason",
+                            StatusReport.quarantine(worker)));
         } else if (!worker.getExcluded().isEmpty() && (local || layersMissing)) {
             add(
                     layersMissing ? Urgency.NOW : Urgency.SOON,
                     local ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,
-                    Map.of("worker", id, "reason", stripPeriod(worker.getExcluded())));
+                    Map.of(
+                            "worker",
+                            id,
+                            "machine",
+                            Outages.name(worker),
+                            "reason",
+                            stripPeriod(worker.getExcluded())));
         }
     }
 
@@ -406,6 +425,12 @@ public final class Diagnosis {
                     FindingType.WORKER_RESTLESS,
                     Map.of("worker", id, "times", worker.getAttachments()));
         }
+        if (worker.getDropsLargePackets() && worker.getPresent()) {
+            add(
+                    Urgency.NOW,
+                    FindingType.WORKER_DROPS_PACKETS,
+                    Map.of("worker", id, "machine", Outages.name(worker)));
+        }
         if (!id.equals(snapshot.workerId())) {
             return;
         }
@@ -413,7 +438,8 @@ public final class Diagnosis {
         Map<String, Object> address = Map.of("address", endpoint);
         if (worker.getReach() == ReachState.REACH_STATE_UNREACHABLE) {
             add(Urgency.SOON, FindingType.WORKER_UNREACHABLE, address);
-        } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED) {
+        } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED
+                && !LinkKinds.areAllDirect(worker)) {
             boolean loopback = Endpoint.isLoopbackLiteral(endpoint);
             add(
                     Urgency.LATER,

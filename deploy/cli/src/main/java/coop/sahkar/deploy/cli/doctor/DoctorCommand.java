@@ -106,6 +106,14 @@ public final class DoctorCommand extends Subcommand {
                         .toList();
         List<String> lines = new ArrayList<>(List.of(text(findings)));
         outside.ifPresent(check -> lines.addAll(check.notes()));
+        if (snapshot.pool().filter(status -> status.getPublicAddress().isEmpty()).isPresent()
+                && SavedAddresses.read(dataFolder().resolve("coordinator"))
+                        .filter(saved ->
+                                saved.listen().isLoopback() && saved.advertised().isEmpty())
+                        .isPresent()) {
+            lines.add(
+                    "Friends cannot reach this pool: it serves only this machine. To invite them, stop it and run 'sahkar home'.");
+        }
         snapshot.pool()
                 .ifPresent(pool ->
                         StatusReport.checkedLayers(pool).forEach(line -> lines.add(line + ".")));

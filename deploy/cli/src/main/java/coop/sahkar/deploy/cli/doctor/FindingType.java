@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.deploy.cli.doctor.Finding.Scope;
 import coop.sahkar.deploy.cli.install.Advice;
+import coop.sahkar.proto.NetworkErrors;
 import java.util.Locale;
 
 /**
@@ -39,17 +40,17 @@ public enum FindingType {
             Advice.FIND_STOPPED_COORDINATORS.text()),
     OWN_WORKER_EXCLUDED(
             Scope.POOL,
-            "This machine's worker {worker} is excluded: {reason}",
+            "This machine's worker {machine} is excluded: {reason}",
             "sahkar workers readmit {worker}, once the cause is fixed"),
     WORKER_EXCLUDED(
-            Scope.POOL, "Worker {worker} is excluded: {reason}", OWN_WORKER_EXCLUDED.remedy),
+            Scope.POOL, "Worker {machine} is excluded: {reason}", OWN_WORKER_EXCLUDED.remedy),
     WORKER_QUARANTINED(
             Scope.POOL,
-            "Worker {worker} is {reason}",
+            "Worker {machine} is {reason}",
             "on its machine, test the memory, undo any overclocking and update the drivers; it returns once it passes checks"),
     WORKER_DISPUTED(
             Scope.POOL,
-            "Worker {worker} may compute wrong results: {reason}",
+            "Worker {machine} may compute wrong results: {reason}",
             "sahkar worker, on another machine, to settle it; or sahkar workers exclude {worker}"),
     BLOCKS_UNSERVED(
             Scope.POOL, "No worker serves layers {blocks} of {model} ({reason})", "sahkar worker"),
@@ -78,6 +79,10 @@ public enum FindingType {
     WORKER_RESTLESS(
             "Worker {worker} keeps reconnecting: {times} times in the last hour",
             "check logs/worker.log in its data folder, and its network"),
+    WORKER_DROPS_PACKETS(
+            Scope.POOL,
+            "The line of worker {machine} drops large packets, so requests through it fail",
+            NetworkErrors.LARGE_PACKETS_REMEDY),
     WORKER_UNREACHABLE(
             Scope.POOL,
             "Other machines cannot reach this machine's worker at {address}",

@@ -12,6 +12,8 @@ public enum Advice {
             To try it on this machine alone:
               sahkar demo "What is a worker?"
 
+            To found a pool on this PC and invite others:
+              sahkar home MODEL.gguf
             To run a pool, start each in its own terminal:
               sahkar coordinator
               sahkar worker
@@ -40,10 +42,10 @@ public enum Advice {
             "sahkar coordinator backup FILE; see --backup for daily backups",
             "make one with the installation that runs the coordinator"),
     ENCRYPT(
-            "Create a co-operative ('sahkar coordinator init'), join one (--join FILE)",
+            "Encrypt the pool ('sahkar home'; on a server, 'sahkar coordinator init'), join one (--join FILE)",
             "Join a co-operative (--join FILE)"),
     UPGRADE("install that release here too; docs/upgrade.md has the order", "sahkar upgrade"),
-    SERVICE_COMMANDS("'worker' or 'coordinator'", "'worker'");
+    SERVICE_COMMANDS("'worker', 'coordinator' or 'home'", "'worker'");
 
     private final String full;
     private final String donor;

@@ -134,7 +134,7 @@ public final class InviteCommand extends Subcommand {
         String host = URI.create(link).getHost();
         if (host != null && new Endpoint(host.replaceAll("[\\[\\]]", ""), 0).isLoopback()) {
             note(
-                    "The link works only on the coordinator's machine. To invite others, start the coordinator with --public NAME.");
+                    "The link works only on the coordinator's machine. To invite others, run the pool with 'sahkar home', or on a server with --public NAME.");
         }
         if (link.startsWith("http:")) {
             note(

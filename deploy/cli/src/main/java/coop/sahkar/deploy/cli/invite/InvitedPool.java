@@ -2,10 +2,13 @@ package coop.sahkar.deploy.cli.invite;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.deploy.cli.connect.CoordinatorAddressParser;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolLink;
+import coop.sahkar.deploy.cli.connect.PoolLocator;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.proto.tls.InvitationLink;
+import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.util.Collections;
 import java.util.List;
@@ -19,8 +22,14 @@ import tools.jackson.databind.JsonNode;
  */
 record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
     /** Connects without sending the link's secret. */
-    static InvitedPool connect(InvitationLink link) {
+    static InvitedPool connect(InvitationLink link, Path data) {
         List<String> address = List.of(link.baseUrl().replaceFirst("^https?://", ""));
+        if (!link.pin().isEmpty()) {
+            List<String> withPort =
+                    List.of(CoordinatorAddressParser.parse(link.baseUrl()).toString());
+            List<String> located = PoolLocator.locate(data, link.pin(), withPort);
+            address = located.equals(withPort) ? address : located;
+        }
         if (link.pin().isEmpty() && link.baseUrl().startsWith("https:")) {
             return connectWithoutPin(link.baseUrl(), PoolHttp.publiclyTrusted(address, _ -> ""));
         }

@@ -86,7 +86,7 @@ public final class JoinCommand extends Subcommand {
     @Override
     public Integer call() throws IOException {
         PoolLink given = readLink();
-        InvitedPool pool = InvitedPool.connect(given.parts());
+        InvitedPool pool = InvitedPool.connect(given.parts(), data.path(""));
         InvitationLink link = pool.link();
         Path folder = data.path(SavedAccount.FOLDER);
         Optional<SavedAccount> saved = SavedAccount.load(folder);
@@ -114,6 +114,9 @@ public final class JoinCommand extends Subcommand {
         // The key is printed first, so that it is not lost if saving fails.
         report(pool, joined, role, knownKey.isEmpty(), code);
         save(joined);
+        new DeviceEnrolment(
+                        pool.http().withKey(joined.key()), data.path(DeviceKey.FILE), this::note)
+                .nameDevice();
         if (!code.isEmpty()) {
             note(DeviceEnrolment.RECOVERY_CODE_ADVICE);
         }

@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.model.gguf.EncoderArchitectures;
 import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
@@ -323,6 +324,10 @@ public final class PublishCommand extends Subcommand {
 
     /** Explains why the model cannot be used for chat; empty if it can. */
     public static Optional<String> chatWarning(Publication published) {
+        if (EncoderArchitectures.isEncoder(published.metadata())) {
+            return Optional.of(
+                    "The model computes embeddings or reranks; it does not chat or complete text.");
+        }
         return ChatTemplates.of(published.metadata(), published.chatTemplate())
                 .check()
                 .map(problem ->

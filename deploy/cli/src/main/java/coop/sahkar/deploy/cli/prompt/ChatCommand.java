@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Chat with a model in the pool.",
             "",
-            "Without a PROMPT, opens an interactive chat; with one, prints the reply on stdout and exits. The prompt is read from stdin if input is piped and no PROMPT is given, or if PROMPT is '-'.",
+            "Without a PROMPT, opens an interactive chat; with one, prints the reply on stdout, any reasoning on stderr, and exits. The prompt is read from stdin if input is piped and no PROMPT is given, or if PROMPT is '-'.",
             ""
         },
         footer = {
@@ -110,6 +110,10 @@ public final class ChatCommand extends Subcommand {
                         text -> {
                             out.print(text);
                             out.flush();
+                        },
+                        reasoning -> {
+                            err().print(reasoning);
+                            err().flush();
                         });
         out.println();
         out.flush();

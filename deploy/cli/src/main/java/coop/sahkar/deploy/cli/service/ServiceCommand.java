@@ -46,7 +46,7 @@ import picocli.CommandLine.Spec;
             "  sahkar service remove worker                  drain, stop and uninstall it"
         })
 public final class ServiceCommand extends Subcommand {
-    private static final Set<String> COMMANDS = Set.of("worker", "coordinator");
+    private static final Set<String> COMMANDS = Set.of("worker", "coordinator", "home");
 
     /** How much longer than the worker's drain timeout the system waits for the service to stop. */
     private static final int STOP_GRACE_SECONDS = 60;

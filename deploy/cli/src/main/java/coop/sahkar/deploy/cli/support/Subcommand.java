@@ -55,6 +55,11 @@ public abstract class Subcommand implements Callable<Integer> {
         return spec.commandLine().getOut();
     }
 
+    /** The stream for everything else (stderr). */
+    protected PrintWriter err() {
+        return spec.commandLine().getErr();
+    }
+
     /** Prints a progress or status line on stderr. */
     public void note(String line) {
         spec.commandLine().getErr().println(line);

@@ -7,9 +7,11 @@ import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
+import coop.sahkar.deploy.cli.connect.IdentityClient;
 import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.ListenOptions;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.connect.PoolLocator;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
@@ -48,6 +50,7 @@ import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Base64;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -83,6 +86,7 @@ import picocli.CommandLine.Option;
         })
 public final class WorkerCommand extends Subcommand {
     private static final int POLL_MILLIS = 500;
+    private static final int OWN_TOKEN_MINUTES = 10;
 
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
@@ -229,6 +233,7 @@ public final class WorkerCommand extends Subcommand {
             return ExitCode.OK;
         }
         WorkerConsole console = new WorkerConsole(encrypted, time::now, this::note);
+        console.setMachineName(options.machineName());
         try (WorkerShutdown shutdown =
                 new WorkerShutdown(
                         drainSeconds,
@@ -381,16 +386,61 @@ public final class WorkerCommand extends Subcommand {
         }
     }
 
-    /** The token from {@code --join}, or else a new one for the account of {@code sahkar join}. */
+    /**
+     * The token from {@code --join}, or else a new one for the account of {@code sahkar join}, or
+     * from this machine's coordinator.
+     */
     private @Nullable JoinToken joinToken(NodeMembership membership) {
         JoinToken given = token.token();
-        if (given != null || membership.hasCertificate()) {
-            return given;
+        if (given != null) {
+            return withNearestAddresses(given);
         }
+        if (membership.hasCertificate() || !pool.usesDefaultAddresses()) {
+            return null;
+        }
+        NodeMembership coordinator = NodeMembership.load(data.path("coordinator"));
         return savedAccount()
                 .filter(account -> !account.pin().isEmpty())
-                .map(account -> account.http().joinToken(Role.WORKER))
+                .map(account -> pool.http(_ -> account.key()).joinToken(Role.WORKER))
+                .or(() ->
+                        coordinator
+                                .credentials()
+                                .map(_ ->
+                                        JoinToken.parse(
+                                                new IdentityClient(pool.addresses(), coordinator)
+                                                        .issueToken(
+                                                                Role.WORKER,
+                                                                1,
+                                                                OWN_TOKEN_MINUTES))))
+                .map(this::withNearestAddresses)
                 .orElse(null);
+    }
+
+    /** Many routers do not forward connections from inside to their own public address. */
+    private JoinToken withNearestAddresses(JoinToken given) {
+        Path coordinator = data.path("coordinator");
+        List<String> addresses =
+                pool.usesDefaultAddresses()
+                        ? SavedAddresses.read(coordinator)
+                                .filter(_ ->
+                                        NodeMembership.load(coordinator)
+                                                .credentials()
+                                                .filter(own -> given.isFor(own.authority()))
+                                                .isPresent())
+                                .map(saved -> List.of(saved.listen().forLocalClient().toString()))
+                                .orElseGet(() ->
+                                        PoolLocator.locate(
+                                                data.path(""),
+                                                Base64.getUrlEncoder()
+                                                        .withoutPadding()
+                                                        .encodeToString(given.fingerprint()),
+                                                given.coordinators()))
+                        : Stream.concat(
+                                        pool.addresses().stream().map(CoordinatorAddress::toString),
+                                        given.coordinators().stream())
+                                .distinct()
+                                .toList();
+        return new JoinToken(addresses, given.fingerprint(), given.secret(), given.role());
     }
 
     private Optional<SavedAccount> savedAccount() {

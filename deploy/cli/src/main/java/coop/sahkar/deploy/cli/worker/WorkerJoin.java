@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
@@ -41,6 +42,11 @@ final class WorkerJoin {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
         NodeName name = NodeMembership.load(options.data()).credentials().orElseThrow().name();
-        return "Joined '%s' as %s.".formatted(name.coop(), name);
+        return "Joined %s as %s."
+                .formatted(
+                        name.coop().equals(CaBootstrap.DEFAULT_NAME)
+                                ? "the pool"
+                                : "'" + name.coop() + "'",
+                        options.machineName().isEmpty() ? name : options.machineName());
     }
 }

@@ -20,7 +20,7 @@ import java.util.Optional;
  * @param access the pool's access policy
  * @param folder its data folder
  */
-record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access, Path folder) {
+public record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access, Path folder) {
     /** The lines for a coordinator without a public name. */
     List<String> lines(String url, NodeMembership membership) {
         List<String> lines = new ArrayList<>();
@@ -78,7 +78,7 @@ record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access, Path f
      * Whether systemd logs the output, which must then contain no invitation. Some desktops pass
      * the variable on to their terminals.
      */
-    static boolean goesToJournal(Map<String, String> environment) {
+    public static boolean goesToJournal(Map<String, String> environment) {
         return environment.containsKey("JOURNAL_STREAM") && !StandardStreams.isStderrTerminal();
     }
 

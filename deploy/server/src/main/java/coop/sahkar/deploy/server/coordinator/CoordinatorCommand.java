@@ -49,7 +49,7 @@ import picocli.CommandLine.Parameters;
             "",
             "It stores models and placement in its data folder and resumes from there after a restart. It stops on Ctrl-C, or with exit code 7 when its disk is full: free some space and start it again.",
             "",
-            "By default it serves only this machine, unencrypted. For more than one machine, 'sahkar coordinator init' creates a co-operative whose nodes authenticate each other with certificates.",
+            "By default it serves only this machine, unencrypted. For more than one machine, 'sahkar home' on a home PC or 'sahkar coordinator init' on a server creates a co-operative whose nodes authenticate each other with certificates.",
             "",
             "One coordinator is enough to start. Three replicate a Raft log and tolerate one failure: start the second and third with 'sahkar coordinator join'. On later starts 'sahkar coordinator' is enough, because each finds its peers in its data folder.",
             ""
@@ -113,7 +113,7 @@ public final class CoordinatorCommand extends Subcommand {
                     .ifPresent(existing -> {
                         throw new CommandFailure(
                                 ExitCode.FAILED,
-                                "%s already holds the data of coordinator %s; run it with 'sahkar coordinator', or choose another folder with --data."
+                                "%s already holds the data of coordinator %s; run it with 'sahkar coordinator', open it to other machines with 'sahkar home', or choose another folder with --data."
                                         .formatted(runner.dataPath(), existing.id()));
                     });
             return runner.found(name, DEFAULT_ID, out(), this::note);

@@ -202,6 +202,10 @@ public final class DemoCommand extends Subcommand {
                 text -> {
                     out.print(text);
                     out.flush();
+                },
+                reasoning -> {
+                    err().print(reasoning);
+                    err().flush();
                 });
         out.println();
         out.flush();

@@ -1,0 +1,317 @@
+package coop.sahkar.deploy.server.home;
+
+import coop.sahkar.base.datafolder.CaBootstrap;
+import coop.sahkar.base.datafolder.Identity;
+import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
+import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.worker.LimitOptions;
+import coop.sahkar.deploy.server.coordinator.TunnelMode;
+import coop.sahkar.governance.Account;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.IdentityException;
+import java.io.IOException;
+import java.lang.ProcessBuilder.Redirect;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+import picocli.CommandLine.TypeConversionException;
+
+/** {@code sahkar home}. */
+@Command(
+        name = "home",
+        description = {
+            "Run an encrypted pool on this PC, lend the PC to it, and print an invitation.", "",
+            "The first start founds the pool, or converts that of 'sahkar coordinator' with its models, and creates your operator account. The pool then requires API keys. Other computers in this network reach it at this PC's address, and find it again when that changes.",
+                    "",
+            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/home.md has the steps. Addresses, ports and limits are remembered. Ctrl-C stops the pool.",
+                    ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar home hf.co/HuggingFaceTB/SmolLM2-1.7B-Instruct-GGUF",
+            "  sahkar home --memory 8G",
+            "  sahkar home --public asha.example.org            port 443 is forwarded to 7313",
+            "  sahkar home --public 100.101.102.103             an address in a mesh VPN",
+            "  sahkar home --public tunnel.example.org:40123 --tunnel proxy",
+            "",
+            "Next steps: 'sahkar doctor' says whether friends can reach the pool."
+        })
+public final class HomeCommand extends Subcommand {
+    private static final long TICK_MILLIS = 2_000;
+    private static final int MAX_PORT = 65_534;
+
+    @Spec private CommandSpec spec = CommandSpec.create();
+
+    @Mixin private DataOptions data = new DataOptions();
+
+    @SuppressWarnings("UnusedVariable") // Read through the spec, and passed on to the worker.
+    @Mixin(name = "limits")
+    private LimitOptions limits = new LimitOptions();
+
+    @Parameters(
+            paramLabel = "MODEL",
+            arity = "0..1",
+            defaultValue = "",
+            description = "A GGUF file or a hub's model to publish, as for 'sahkar publish'.")
+    private String model = "";
+
+    @Option(
+            names = "--public",
+            paramLabel = "NAME[:PORT]",
+            description =
+                    "Where others reach the pool. The default port is 443, or --port for a private address. A DNS name on port 443 gets a certificate from Let's Encrypt, which accepts its terms. Default: the previous value, initially this PC's address; 'off' returns to that.")
+    private @Nullable String publicName;
+
+    @Option(
+            names = "--tunnel",
+            paramLabel = "MODE",
+            description =
+                    "Accept a TCP tunnel's connections on loopback, at the port after --port: proxy if it sends the PROXY protocol, plain if not. Default: the previous value, initially off.")
+    private @Nullable TunnelMode tunnel;
+
+    @Option(
+            names = "--port",
+            paramLabel = "PORT",
+            description =
+                    "The encrypted port for other computers. Default: the previous one, initially "
+                            + HomeSettings.DEFAULT_PORT
+                            + ".")
+    private @Nullable Integer port;
+
+    @Option(
+            names = "--local-port",
+            paramLabel = "PORT",
+            description =
+                    "The port for this PC's browser and programs, without TLS. Default: the previous one, initially "
+                            + GatewayOptions.DEFAULT_PORT
+                            + ".")
+    private @Nullable Integer localPort;
+
+    @Option(
+            names = "--account",
+            paramLabel = "NAME",
+            description = "The name of your account, at the first start. Default: your user name.")
+    private @Nullable String account;
+
+    @Option(names = "--no-worker", description = "Do not lend this PC.")
+    private boolean noWorker;
+
+    @Override
+    public Integer call() throws IOException, InterruptedException {
+        Path folder = data.path("coordinator");
+        requireOwnFolder(folder);
+        HomeSettings settings = settings(folder);
+        Founder founder = new Founder(data.path(""), settings, save(settings));
+        try (ResourceScope lifetime = new ResourceScope()) {
+            // The coordinator stops first, so that the worker does not wait for others to take
+            // over.
+            List<ChildCommand> children = new CopyOnWriteArrayList<>();
+            lifetime.add(() -> children.reversed().forEach(ChildCommand::close));
+            HomePool pool =
+                    lifetime.add(new HomePool(settings, founder, commonOptions(), this::print));
+            if (!settings.closed()) {
+                note(
+                        "Converting this machine's pool: it keeps its models, and from now on requires API keys.");
+                pool.startOnLoopback();
+                founder.requireKeys();
+                settings.asClosed().write(folder);
+            }
+            pool.start();
+            pool.printBanner(founder.signUp(accountName()));
+            if (!noWorker) {
+                children.add(child(List.of("worker", "--exit-with-parent"), limitOptions()));
+            }
+            if (!model.isEmpty()) {
+                children.add(child(List.of("publish"), List.of("--", model)));
+            }
+            while (!ResourceScope.isJvmShuttingDown()) {
+                pool.tick();
+                Time.system().sleep(TICK_MILLIS, TimeUnit.MILLISECONDS);
+            }
+        }
+        return ExitCode.OK;
+    }
+
+    private void print(String text) {
+        out().println(text);
+        out().flush();
+    }
+
+    /** Commands take their defaults from the data folder, so it must belong to no other pool. */
+    private void requireOwnFolder(Path folder) {
+        if (Coordinator.isRunningIn(folder)) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "This machine's pool is running already; stop its coordinator and its worker with Ctrl-C, and repeat this command.");
+        }
+        if (HomeSettings.read(folder).isPresent()) {
+            return;
+        }
+        if (NodeMembership.load(folder).hasCertificate()
+                || !LastKnownMembership.read(folder).map(LastKnownMembership::alone).orElse(true)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "%s holds a pool that is encrypted already, or has several coordinators. Run it with 'sahkar coordinator', or found another with --data DIR."
+                            .formatted(folder));
+        }
+        boolean signedInElsewhere =
+                SavedAccount.load(data.path(SavedAccount.FOLDER))
+                        .filter(saved ->
+                                Identity.read(folder).isEmpty()
+                                        || !saved.pin().isEmpty()
+                                        || !saved.coordinators().stream()
+                                                .allMatch(Endpoint::isLoopbackLiteral))
+                        .isPresent();
+        if (signedInElsewhere
+                || NodeMembership.load(data.path("worker")).hasCertificate()
+                || NodeMembership.load(data.path("client")).hasCertificate()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "This machine belongs to another pool. To found your own as well, add --data DIR to this command, and to later ones for that pool.");
+        }
+    }
+
+    private HomeSettings settings(Path folder) {
+        HomeSettings saved =
+                HomeSettings.read(folder)
+                        .orElseGet(() ->
+                                new HomeSettings(
+                                        null,
+                                        TunnelMode.OFF,
+                                        HomeSettings.DEFAULT_PORT,
+                                        SavedAddresses.read(folder)
+                                                .map(addresses -> addresses.listen().port())
+                                                .orElse(GatewayOptions.DEFAULT_PORT),
+                                        Identity.read(folder).isEmpty()));
+        int ownPort = Objects.requireNonNullElse(port, saved.port());
+        int plainPort = Objects.requireNonNullElse(localPort, saved.localPort());
+        if (Math.min(ownPort, plainPort) < 1
+                || Math.max(ownPort, plainPort) > MAX_PORT
+                || ownPort == plainPort) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--port and --local-port must be two different numbers from 1 to %d."
+                            .formatted(MAX_PORT));
+        }
+        PublicAddress address =
+                publicName == null ? saved.publicAddress() : parsePublic(publicName, ownPort);
+        if (address == null && tunnel != null && tunnel != TunnelMode.OFF) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--tunnel needs the tunnel's public end: add --public NAME:PORT.");
+        }
+        if (!accountName().matches(Account.NAME_REGEX)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--account takes up to 64 letters, digits and the signs . _ @ -.");
+        }
+        if (model.endsWith(".gguf")
+                && !model.contains(":")
+                && !model.startsWith("hf.co/")
+                && !Files.exists(Path.of(model))) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "There is no file %s; check its path, or give a name such as hf.co/USER/REPO."
+                            .formatted(model));
+        }
+        return new HomeSettings(
+                address,
+                address == null
+                        ? TunnelMode.OFF
+                        : Objects.requireNonNullElse(tunnel, saved.tunnel()),
+                ownPort,
+                plainPort,
+                saved.closed());
+    }
+
+    private static @Nullable PublicAddress parsePublic(String text, int ownPort) {
+        if (text.strip().equalsIgnoreCase("off")) {
+            return null;
+        }
+        try {
+            PublicAddress address = new PublicAddressConverter().convert(text);
+            // Nothing forwards a port within a VPN.
+            boolean direct =
+                    AddressScope.ofEndpoint(address.endpoint()) != AddressScope.INTERNET
+                            || address.host().endsWith(".ts.net");
+            return direct && address.port() == PublicAddress.HTTPS_PORT && !text.contains(":443")
+                    ? new PublicAddress(address.host(), ownPort)
+                    : address;
+        } catch (TypeConversionException e) {
+            throw new CommandFailure(ExitCode.USAGE, "--public: " + e.getMessage(), e);
+        }
+    }
+
+    /** Saves the settings before the certificates, so that an interrupted first start resumes. */
+    private Credentials save(HomeSettings settings) throws IOException {
+        Path folder = data.createFolder("coordinator");
+        settings.write(folder);
+        try {
+            if (!NodeMembership.load(folder).hasCertificate()) {
+                CaBootstrap.create(
+                        folder,
+                        CaBootstrap.DEFAULT_NAME,
+                        Identity.read(folder).map(Identity::id).orElse("coordinator"),
+                        List.of("127.0.0.1", "localhost"),
+                        System.currentTimeMillis());
+            }
+        } catch (IdentityException e) {
+            throw NodeMembership.toCommandFailure(e);
+        }
+        return NodeMembership.load(folder).credentials().orElseThrow();
+    }
+
+    private String accountName() {
+        String user = System.getProperty("user.name", "");
+        return account != null
+                ? account.strip()
+                : user.matches(Account.NAME_REGEX) ? user : "founder";
+    }
+
+    private ChildCommand child(List<String> command, List<String> options) throws IOException {
+        return new ChildCommand(
+                Stream.of(command, commonOptions(), options).flatMap(List::stream).toList(),
+                Redirect.INHERIT);
+    }
+
+    private List<String> commonOptions() {
+        return given(Stream.of(spec.findOption("--data"), spec.findOption("--config")));
+    }
+
+    private List<String> limitOptions() {
+        return given(Objects.requireNonNull(spec.mixins().get("limits")).options().stream());
+    }
+
+    private static List<String> given(Stream<OptionSpec> options) {
+        return options.filter(option -> option.getValue() != null)
+                .map(option -> option.longestName() + "=" + option.getValue())
+                .toList();
+    }
+}
