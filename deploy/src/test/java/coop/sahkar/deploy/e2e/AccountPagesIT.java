@@ -19,9 +19,13 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
+import tools.jackson.databind.node.ObjectNode;
 
 /** The invitation and account pages of a pool that requires API keys. */
 class AccountPagesIT extends InBrowser {
@@ -151,6 +155,13 @@ class AccountPagesIT extends InBrowser {
     void aMemberCreatesAKeyRunsTheSnippetsAndRevokesIt(@TempDir Path folder) throws Exception {
         try (Visitor hari = visitor(320, 740, ColorScheme.DARK)) {
             Page page = hari.page();
+            // Only a coordinator that runs from a distribution has this route.
+            page.route(
+                    "**/v1/installer",
+                    route ->
+                            route.fulfill(
+                                    new Route.FulfillOptions()
+                                            .setBody("{\"maven_version\":\"1-a\"}")));
             hari.setApiKey(pool().createKey("hari"));
             hari.open("/account");
             page.getByLabel("Purpose").fill("scripts");
@@ -160,7 +171,40 @@ class AccountPagesIT extends InBrowser {
             assertThat(run(key, "sh", "-c", snippet(page, "curl"))).contains("chat.completion");
             Path source = Files.writeString(folder.resolve("Chat.java"), snippet(page, "Java"));
             String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
-            assertThat(run(key, java, source.toString())).contains("chat.completion");
+            assertThat(
+                            run(
+                                    key,
+                                    java,
+                                    "-cp",
+                                    Distribution.folder().resolve("lib") + "/*",
+                                    source.toString()))
+                    .isNotBlank()
+                    .doesNotContain("Exception", "error");
+            assertThat(Files.readString(source))
+                    .contains(pool().address() + "/maven", "<version>1-a<");
+            int context =
+                    new ObjectMapper()
+                            .readTree(
+                                    run(
+                                            key,
+                                            "sh",
+                                            "-c",
+                                            "curl -sH \"Authorization: Bearer $SAHKAR_API_KEY\" "
+                                                    + pool().address()
+                                                    + "/v1/models"))
+                            .at("/data/0/context_length")
+                            .asInt();
+            assertThat(snippet(page, "Claude Code"))
+                    .contains(pool().address() + "'", "MAX_CONTEXT_TOKENS=" + context);
+            assertThat(snippet(page, "opencode"))
+                    .contains(pool().address() + "/v1", "\"context\": " + context);
+            assertThat(snippet(page, "Codex"))
+                    .contains(pool().address() + "/v1", "model_context_window = " + context);
+            hari.screenshot("agent-phone");
+            page.setViewportSize(1000, 900);
+            page.locator("#snippet").scrollIntoViewIfNeeded();
+            hari.screenshot("agent");
+            page.setViewportSize(320, 740);
             assertThat(snippet(page, "Python")).contains(pool().address() + "/v1");
             Locator tokensToday = page.locator(".figures dd").first();
             page.waitForCondition(() -> tokensToday.textContent().matches("[1-9][\\d,]*"));
@@ -324,6 +368,7 @@ class AccountPagesIT extends InBrowser {
     private static String snippet(Page page, String language) {
         page.locator(".toggle-group").getByText(language).click();
         page.locator(".codebar").getByText(language).waitFor();
+        page.waitForCondition(() -> !page.locator("#snippet").textContent().contains("VERSION"));
         return page.locator("#snippet").textContent();
     }
 
@@ -331,5 +376,57 @@ class AccountPagesIT extends InBrowser {
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().put("SAHKAR_API_KEY", key);
         return new String(builder.start().getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    }
+
+    @Test
+    void aChatKeepsItsModelAndEachAnswerNamesIt() throws Exception {
+        AtomicBoolean paused = new AtomicBoolean();
+        String key = pool().createKey("jaya");
+        try (Visitor desktop = visitor(1000, 700, ColorScheme.LIGHT);
+                Visitor phone = visitor(360, 740, ColorScheme.DARK)) {
+            for (Visitor jaya : List.of(desktop, phone)) {
+                String screen = jaya.equals(phone) ? "-phone" : "";
+                Page page = jaya.page();
+                paused.set(false);
+                page.route(
+                        "**/v1/models",
+                        route ->
+                                route.fulfill(
+                                        new Route.FulfillOptions()
+                                                .setBody(
+                                                        modelsWithDefault(
+                                                                route.fetch().text(),
+                                                                paused.get()))));
+                jaya.setApiKey(key);
+                jaya.open("/");
+                Locator picker = page.locator(".model-picker select");
+                String model = picker.locator("option").last().getAttribute("value");
+                picker.selectOption(model);
+                jaya.ask("What is a worker?");
+                assertThat(jaya.awaitReply().locator(".answered-by").textContent())
+                        .isEqualToIgnoringCase(model);
+
+                paused.set(true);
+                page.reload();
+                page.locator(".outage").getByText("cannot answer now").waitFor();
+                assertThat(picker.inputValue()).isEqualTo(model);
+                assertThat(picker.locator("option:checked").textContent()).contains("unavailable");
+                page.locator(".composer textarea").fill("And a coordinator?");
+                assertThat(page.locator(".composer button.primary").isDisabled()).isTrue();
+                jaya.screenshot("chat-unavailable" + screen);
+                jaya.assertNoProblems();
+            }
+        }
+    }
+
+    /** Adds a second model, which the chat would prefer. */
+    private static String modelsWithDefault(String json, boolean paused) {
+        JsonNode list = new ObjectMapper().readTree(json);
+        ObjectNode model = (ObjectNode) list.at("/data/0");
+        list.withArrayProperty("data").add(model.deepCopy().put("id", "default"));
+        if (paused) {
+            model.put("state", "unavailable").put("explanation", "No machine holds layers 0 to 5.");
+        }
+        return list.toString();
     }
 }

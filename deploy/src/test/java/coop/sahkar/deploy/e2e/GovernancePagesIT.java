@@ -170,12 +170,24 @@ class GovernancePagesIT extends InBrowser {
             laptop.page().getByText("This is not a device code").waitFor();
             submit(field, code);
             laptop.page().locator(".devices").getByText(id).waitFor();
+            laptop.page()
+                    .waitForCondition(() ->
+                            laptop.page().locator(".devices").getByText("Chrome, Linux").count()
+                                    == 2);
             laptop.assertNoProblems();
             laptop.screenshot("devices");
 
-            phone.page().getByLabel("Remove the device " + laptopId).click();
+            Locator lost =
+                    phone.page()
+                            .locator(".devices tr", new Page.LocatorOptions().setHasText(laptopId));
+            assertThat(lost.textContent()).contains("Chrome, Linux");
+            lost.scrollIntoViewIfNeeded();
+            phone.screenshot("devices-phone");
+            lost.getByText("Remove and sign out").click();
             phone.page().getByText("Yes, I am sure").click();
-            laptop.page().getByText("Add this browser").waitFor();
+            laptop.page().locator(".key-prompt").waitFor();
+            phone.setApiKey(
+                    phone.page().evaluate("localStorage['sahkar.key']").toString()); // its new one
             assertThat(readRecord(phone))
                     .contains(
                             "keys of gita was cancelled",

@@ -17,7 +17,7 @@ import { renderMachineName } from "./ring.js";
 import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
 import { Snippets } from "./snippets.js";
 
-/** @typedef {{ id: string, label: string, created_at: number, created_by: string, current: boolean, served_by: string[] }} OwnKey */
+/** @typedef {{ id: string, label: string, created_at: number, created_by: string, current: boolean, device?: string, served_by: string[] }} OwnKey */
 /** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
@@ -78,8 +78,14 @@ function Given({ name }) {
   );
 }
 
-function OwnKeys() {
-  const list = useFetch("v1/account/keys");
+/** A key from signing in or up is called after its device. @param {OwnKey} key */
+function nameOf({ id, label, device }) {
+  return (["", "recovered", "sign-up"].includes(label) && device) || label || id;
+}
+
+/** @param {{ revision: string }} props a change of `revision` loads the keys again */
+function OwnKeys({ revision }) {
+  const list = useFetch("v1/account/keys", 0, revision);
   const action = useAction();
   const [latest, setLatest] = useState(/** @type {{ id: string, key: string } | null} */ (null));
   /** @type {OwnKey[]} */
@@ -115,7 +121,7 @@ function OwnKeys() {
     key: key.id,
     cells: [
       [
-        h("bdi", {}, key.label || key.id),
+        h("bdi", {}, nameOf(key)),
         key.current && [" ", h("span", { class: "good" }, t("thisBrowser"))],
         h("small", {}, describeServedBy(key.served_by)),
       ],
@@ -125,7 +131,7 @@ function OwnKeys() {
         ? h("small", {}, t("onlyKey"))
         : h(ConfirmButton, {
             label: t(key.current ? "revokeAndSignOut" : "revoke"),
-            name: t("revokeOwnKey", { name: bidiIsolate(key.label || key.id) }),
+            name: t("revokeOwnKey", { name: bidiIsolate(nameOf(key)) }),
             disabled: action.busy,
             onConfirm: () => revoke(key),
           }),
@@ -226,7 +232,7 @@ export function AccountPage({ about, account, membership }) {
           h(Usage, {}),
           (hasMemberRole(account) || account.role === "guest") && [
             h(Given, { name: account.account }),
-            h(OwnKeys, {}),
+            h(OwnKeys, { revision: JSON.stringify(membership?.member.device_details) ?? "" }),
             h(StorageWarning, {}),
             membership && h(RecoveryCode, { membership }),
             membership && h(Devices, { membership }),

@@ -6,7 +6,7 @@ import { Absences } from "./capacity.js";
 import { activeRequests, chats, newId } from "./chats.js";
 import { requestCompletion } from "./completion.js";
 import { Composer, focusComposer } from "./composer.js";
-import { bidiIsolate, formatNumber, getLanguage, t } from "./i18n.js";
+import { bidiIsolate, formatNumber, formatPercent, getLanguage, t } from "./i18n.js";
 import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { ChatMessage } from "./message.js";
 import { useFetch } from "./requests.js";
@@ -16,7 +16,7 @@ import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
 /** @typedef {{ id: string, name: string, state: string, encoder?: boolean, vision?: boolean,
- *     sampling?: Record<string, number> }} Model */
+ *     load_percent?: number, explanation?: string, sampling?: Record<string, number> }} Model */
 
 const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
@@ -33,8 +33,13 @@ const STARTER_PROMPTS = /** @type {const} */ ([
   "starterCode",
 ]);
 
+/** @param {Model | undefined} model */
+function canAnswer(model) {
+  return model !== undefined && model.state !== "unavailable";
+}
+
 /**
- * Polls for the models that can answer (null until loaded). `unreachable` is true if the coordinator is
+ * Polls for the chat models (null until loaded). `unreachable` is true if the coordinator is
  * unreachable.
  * @param {boolean} enabled
  */
@@ -49,13 +54,11 @@ function useModels(enabled) {
       try {
         const list = await getJson("v1/models");
         /** @type {Model[]} */
-        const usable = list.data.filter(
-          (/** @type {Model} */ model) => model.state !== "unavailable" && !model.encoder,
-        );
+        const chatModels = list.data.filter((/** @type {Model} */ model) => !model.encoder);
         // The first one is the default, which should not make another model give way.
         const rank = (/** @type {Model} */ model) =>
-          model.id === "default" ? 0 : model.state === "ready" ? 1 : 2;
-        setModels(usable.sort((a, b) => rank(a) - rank(b)));
+          !canAnswer(model) ? 3 : model.id === "default" ? 0 : model.state === "ready" ? 1 : 2;
+        setModels(chatModels.sort((a, b) => rank(a) - rank(b)));
         setUnreachable(false);
       } catch (error) {
         setUnreachable(!(error instanceof ApiError));
@@ -210,15 +213,26 @@ function MembersOnly({ about }) {
   );
 }
 
-/** @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void }} props */
-function ChatSettings({ models, model, chat, onChange }) {
-  return h(
-    "div",
-    { class: "chat-settings" },
-    models.length > 0 &&
-      h(
+/** The model's name, with its state unless it is ready. @param {Model} model */
+function describeModel({ id, state, load_percent = 0 }) {
+  const states = /** @type {Record<string, string>} */ ({
+    on_demand: t("model_on_demand"),
+    loading: t("model_loading", { percent: formatPercent(load_percent, 100) }),
+    unavailable: t("model_unavailable"),
+    gone: t("modelGone"),
+  });
+  return states[state] ? `${id} (${states[state]})` : id;
+}
+
+/** @param {{ models: Model[], model: string, onChange: (chat: Partial<Chat>) => void }} props */
+function ModelPicker({ models, model, onChange }) {
+  const gone = model !== "" && !models.some((candidate) => candidate.id === model);
+  const options = gone ? [{ id: model, name: model, state: "gone" }, ...models] : models;
+  return options.length === 0
+    ? null
+    : h(
         "label",
-        {},
+        { class: "model-picker" },
         t("model"),
         " ",
         h(
@@ -227,11 +241,18 @@ function ChatSettings({ models, model, chat, onChange }) {
             value: model,
             onChange: (/** @type {any} */ event) => onChange({ model: event.target.value }),
           },
-          models.map((candidate) =>
-            h("option", { value: candidate.id, key: candidate.id }, candidate.id),
+          options.map((candidate) =>
+            h("option", { value: candidate.id, key: candidate.id }, describeModel(candidate)),
           ),
         ),
-      ),
+      );
+}
+
+/** @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void }} props */
+function ChatSettings({ models, model, chat, onChange }) {
+  return h(
+    "div",
+    { class: "chat-settings" },
     // Shown once the model has produced reasoning: the model list does not say which models do.
     (chat.quick || chat.messages.some((message) => message.thought)) &&
       h(
@@ -271,17 +292,26 @@ function samplingOf(models, id) {
   return defaultSampling(models.find((model) => model.id === id)?.sampling);
 }
 
-/** Why no model can answer, as far as this user may see it. */
-function Outage() {
+/**
+ * Why the chat's model cannot answer, as far as this user may see it.
+ * @param {{ models: Model[], model: string }} props
+ */
+function Outage({ models, model }) {
   /** @type {import("./pool.js").Pool | null} */
   const pool = useFetch("v1/pool", POLL_MILLIS).value;
-  const model = pool?.models.find((candidate) => candidate.state === "unavailable");
+  const explanation = models.find((candidate) => candidate.id === model)?.explanation;
   return h(
     "div",
     { class: "error outage", role: "status" },
-    h("p", {}, t("noModel")),
-    pool &&
-      model && [h(Absences, { machines: pool.absent }), h("p", { lang: "en" }, model.explanation)],
+    h(
+      "p",
+      {},
+      models.some(canAnswer) ? t("modelUnavailable", { model: bidiIsolate(model) }) : t("noModel"),
+    ),
+    explanation && [
+      pool && h(Absences, { machines: pool.absent }),
+      h("p", { lang: "en" }, explanation),
+    ],
   );
 }
 
@@ -306,10 +336,10 @@ export function ChatPage({ about, hidden }) {
   }, []);
 
   const chat = (selectedId !== null && chats.get(selectedId)) || draft;
-  const readyModels = (!locked && models) || [];
-  const model = readyModels.some((candidate) => candidate.id === chat.model)
-    ? chat.model
-    : (readyModels[0]?.id ?? "");
+  const chatModels = (!locked && models) || [];
+  // Only the user changes a chat's model; an alias is how to ask for a substitute.
+  const model = chat.model || (chatModels[0]?.id ?? "");
+  const ready = canAnswer(chatModels.find((candidate) => candidate.id === model));
   const activeRequest = activeRequests.get(chat.id);
   const [expanded, setExpanded] = useState({ id: "", count: MESSAGES_PER_PAGE });
   const visibleCount = expanded.id === chat.id ? expanded.count : MESSAGES_PER_PAGE;
@@ -336,7 +366,7 @@ export function ChatPage({ about, hidden }) {
   /** @param {import("./chats.js").Message[]} messages */
   const submit = (messages) => {
     chats.put({ ...chat, messages, changed: Date.now() });
-    requestCompletion(chat.id, model, samplingOf(readyModels, model));
+    requestCompletion(chat.id, model, samplingOf(chatModels, model));
     if (chat === draft) {
       selectChat(chat.id, false);
       setDraft(newChat());
@@ -368,15 +398,13 @@ export function ChatPage({ about, hidden }) {
     h(
       "main",
       { id: hidden ? undefined : "content" },
+      !locked && models && h(ModelPicker, { models, model, onChange: updateChat }),
       locked
         ? h(MembersOnly, { about })
         : chat.messages.length === 0
-          ? h(Welcome, { about, ready: model !== "", onSend: sendMessage })
+          ? h(Welcome, { about, ready, onSend: sendMessage })
           : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
-      !locked && h(ChatSettings, { models: readyModels, model, chat, onChange: updateChat }),
-      chat.model && model && chat.model !== model && chat.messages.length > 0
-        ? h("p", { class: "note" }, t("modelUnavailable", { model: bidiIsolate(model) }))
-        : null,
+      !locked && h(ChatSettings, { models: chatModels, model, chat, onChange: updateChat }),
       hiddenCount > 0 &&
         h(
           "button",
@@ -427,11 +455,11 @@ export function ChatPage({ about, hidden }) {
             `↓ ${t("jumpToLatest")}`,
           ),
         unreachable && h("p", { class: "error", role: "status" }, t("coordinatorOffline")),
-        !unreachable && models?.length === 0 && h(Outage, {}),
+        !unreachable && !locked && models && !ready && h(Outage, { models, model }),
         h(Composer, {
           busy: activeRequest !== undefined,
-          ready: model !== "",
-          vision: readyModels.some((candidate) => candidate.id === model && candidate.vision),
+          ready,
+          vision: chatModels.some((candidate) => candidate.id === model && candidate.vision),
           hidden,
           onSend: sendMessage,
           onStop: () => activeRequest?.controller.abort(),

@@ -14,6 +14,7 @@ import { awaitRequest, openDatabase } from "./database.js";
  * @property {string} text
  * @property {string[]} [images] the images of a user message, as data URLs
  * @property {string} [thought] the model's reasoning
+ * @property {string} [model] the name of the model that generated the response
  * @property {Stage[]} [route] the stages that generate the response
  * @property {{ machine: string, heir: string, first: number }[]} [lost] machines that were replaced
  *     during generation, each with its replacement (`heir`) and the replacement's first layer
@@ -248,6 +249,7 @@ function parseChat(value) {
         role: message?.role === "user" ? "user" : "assistant",
         text: stringOrEmpty(message?.text),
         thought: stringOrEmpty(message?.thought),
+        ...(message?.model && { model: stringOrEmpty(message.model) }),
         ...(Array.isArray(message?.images) && {
           images: message.images.map(stringOrEmpty).filter(isDataUrl),
         }),

@@ -81,6 +81,9 @@ class ResponseStream {
     const choice = event.choices?.[0];
     const delta = choice?.delta ?? {};
     const { message } = this;
+    if (choice && event.model) {
+      message.model = event.model.replace(/@.*/, "");
+    }
     if (delta.content || delta.reasoning_content) {
       this.firstTokenMillis ||= performance.now();
       message.text += delta.content ?? "";

@@ -1,6 +1,6 @@
 // Registers, lists, removes and replaces the devices that sign a member's ballots.
 
-import { sendJson } from "./api.js";
+import { sendJson, setApiKey, signOut } from "./api.js";
 import { Copyable, section, Table } from "./controls.js";
 import { formatTime, t } from "./i18n.js";
 import { h, useState } from "./lib.js";
@@ -11,8 +11,10 @@ import {
   base64url,
   CAN_SIGN,
   createDeviceKey,
+  currentSigner,
   findDeviceKey,
   MEMBER_PATH,
+  recoverApiKey,
   submitStatement,
 } from "./signing.js";
 
@@ -167,29 +169,53 @@ function RegisterBrowser({ membership }) {
 export function Devices({ membership }) {
   const { member, key, signs, reload } = membership;
   const action = useAction();
-  const row = (/** @type {string} */ id) => ({
-    key: id,
-    cells: [
-      [
-        h("code", {}, id),
-        " ",
-        h("span", { class: id === key?.id ? "good" : "muted" }, describeDevice(membership, id)),
+  const remove = async (/** @type {string} */ id) => {
+    const signsOutHere = member.device_details?.[id]?.has_this_key;
+    if (signsOutHere && id !== key?.id) {
+      // Both devices use one API key, so this one needs a new one.
+      const signer = await currentSigner();
+      setApiKey(await recoverApiKey(signer.member, signer.key));
+    }
+    await submitStatement(`remove-device ${id}`);
+    if (signsOutHere && id === key?.id) {
+      signOut();
+    } else {
+      reload();
+    }
+  };
+  const row = (/** @type {string} */ id) => {
+    const details = member.device_details?.[id];
+    const isDevice = id !== member.recovery_code && id !== member.link?.device;
+    return {
+      key: id,
+      cells: [
+        [
+          isDevice && [h("bdi", {}, details?.name || t("deviceUnnamed")), " "],
+          h("span", { class: id === key?.id ? "good" : undefined }, describeDevice(membership, id)),
+          h("small", {}, h("code", {}, id)),
+        ],
+        details?.added_at ? formatTime(details.added_at) : "–",
+        signs &&
+          member.devices.length > 1 &&
+          h(ConfirmButton, {
+            label: t(details?.api_keys ? "deviceRemove" : "removeMachine"),
+            name: t("deviceRemoveNamed", { id: details?.name ? `${details.name} (${id})` : id }),
+            warning: isDevice && !details?.api_keys ? t("deviceKeyUnknown") : undefined,
+            disabled: action.busy,
+            onConfirm: () => action.run(() => remove(id)),
+          }),
       ],
-      signs &&
-        member.devices.length > 1 &&
-        h(ConfirmButton, {
-          label: t("removeMachine"),
-          name: t("deviceRemoveNamed", { id }),
-          disabled: action.busy,
-          onConfirm: () => action.run(() => submitStatement(`remove-device ${id}`).then(reload)),
-        }),
-    ],
-  });
+    };
+  };
   return section(
     "devices",
     t("devices"),
     h("p", {}, t("devicesIntro")),
-    h(Table, { name: "devices", titles: [t("device"), ""], rows: member.devices.map(row) }),
+    h(Table, {
+      name: "devices",
+      titles: [t("device"), t("since"), ""],
+      rows: member.devices.map(row),
+    }),
     action.error,
     signs && member.link !== undefined && h(DeviceLink, { membership }),
     signs &&

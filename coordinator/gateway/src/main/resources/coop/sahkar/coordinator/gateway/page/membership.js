@@ -1,5 +1,6 @@
 // The signed-in member's devices, and the warning about a pending key replacement.
 
+import { sendJson } from "./api.js";
 import { formatTime, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { useAction, useFetch } from "./requests.js";
@@ -15,6 +16,53 @@ import { CAN_SIGN, findDeviceKey, MEMBER_PATH, submitStatement } from "./signing
 
 /** The name of the coordinator's own API key, which has no account. */
 const HOST_OPERATOR = "operator-of-the-host";
+
+/** Each list has the more specific names first, since user agents imitate each other. */
+const BROWSERS = {
+  Edge: /Edg/,
+  Opera: /OPR/,
+  Firefox: /Firefox|FxiOS/,
+  Chrome: /Chrom|CriOS/,
+  Safari: /Safari/,
+};
+const SYSTEMS = {
+  Android: /Android/,
+  iPhone: /iPhone/,
+  iPad: /iPad/,
+  ChromeOS: /CrOS/,
+  Windows: /Windows/,
+  Mac: /Mac/,
+  Linux: /Linux/,
+};
+
+function browserName() {
+  const match = (/** @type {Record<string, RegExp>} */ names) =>
+    Object.keys(names).find((name) => names[name]?.test(navigator.userAgent));
+  return [match(BROWSERS) ?? "Browser", match(SYSTEMS)].filter(Boolean).join(", ");
+}
+
+/**
+ * Tells the pool this browser's name and API key, unless it knows both.
+ * @param {Membership} membership
+ */
+function nameThisDevice({ member, key, signs, reload }) {
+  if (
+    !signs ||
+    !key ||
+    !member.device_details ||
+    !member.own_key ||
+    key.id === member.recovery_code
+  ) {
+    return;
+  }
+  const details = member.device_details[key.id];
+  if (!details?.name || !details.has_this_key) {
+    sendJson("POST", `${MEMBER_PATH}/${key.id}`, { name: details?.name || browserName() }).then(
+      reload,
+      () => {}, // The next page load tries again.
+    );
+  }
+}
 
 /**
  * Whether the account is a member or a candidate for admission.
@@ -49,6 +97,15 @@ export function useMembership(account, pollMillis) {
       active = false;
     };
   }, [member]);
+  useEffect(() => {
+    if (membership) {
+      nameThisDevice(membership);
+    }
+  }, [
+    membership?.signs,
+    membership?.key?.id,
+    membership?.member.device_details?.[membership.key?.id ?? ""]?.has_this_key,
+  ]);
   return member && membership?.member.name === account?.account ? membership : null;
 }
 

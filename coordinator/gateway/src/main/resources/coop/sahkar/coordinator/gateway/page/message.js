@@ -188,6 +188,7 @@ function AssistantMessage({ message, index, idle, last, status, prefill, actions
             { type: "button", onClick: () => actions.regenerate(index) },
             t("regenerate"),
           ),
+        message.model && h("bdi", { class: "answered-by" }, message.model),
         renderSpeed(message),
       ),
   );

@@ -26,6 +26,8 @@ import { LocalError } from "./requests.js";
  * @property {string | null} [recovery_code] its id among `devices`; absent until all coordinators
  *     support recovery codes and links
  * @property {{ device: string, valid: boolean, expires_at: number } | null} [link] the latest device link
+ * @property {Record<string, { name: string, added_at: number, api_keys: number, has_this_key: boolean }>} [device_details]
+ *     by device id; absent until all coordinators support names
  * @property {boolean} own_key false if another account issued this browser's API key
  */
 

@@ -1,14 +1,28 @@
-// Example requests for this pool in curl, Python and Java.
+// Example requests for this pool, and settings for coding agents.
 
 import { apiBaseUrl } from "./about.js";
-import { Copyable, section, ToggleGroup } from "./controls.js";
+import { Copyable, download, section, ToggleGroup } from "./controls.js";
 import { t } from "./i18n.js";
 import { h, useState } from "./lib.js";
 import { useFetch } from "./requests.js";
 
 const LANGUAGES = { curl: "curl", python: "Python", java: "Java" };
+const AGENTS = { codex: "Codex", claude: "Claude Code", opencode: "opencode" };
+const CLIENTS = { ...LANGUAGES, ...AGENTS };
 const KEY_VARIABLE = "SAHKAR_API_KEY";
 const MESSAGES = [{ role: "user", content: "Hello" }];
+
+/** A request may wait four hours for its model, and a long prompt then takes its time. */
+const TIMEOUT_MILLIS = 6 * 60 * 60 * 1000;
+
+const MAX_OUTPUT_TOKENS = 8192;
+
+/** @typedef {{ baseUrl: string, root: string, model: string, context: number, version: string }} Target */
+
+/** Leaves three quarters of a short context to the prompt. @param {number} context */
+function outputTokens(context) {
+  return Math.min(MAX_OUTPUT_TOKENS, Math.floor(context / 4));
+}
 
 /** @param {string} text */
 function shellQuote(text) {
@@ -17,15 +31,15 @@ function shellQuote(text) {
 
 /**
  * Publishers choose model names, so each snippet quotes them for its language.
- * @type {Record<string, (baseUrl: string, model: string) => string>}
+ * @type {Record<keyof typeof CLIENTS, (target: Target) => string>}
  */
 const SNIPPETS = {
-  curl: (baseUrl, model) => `curl ${shellQuote(`${baseUrl}/chat/completions`)} \\
+  curl: ({ baseUrl, model }) => `curl ${shellQuote(`${baseUrl}/chat/completions`)} \\
   -H "Authorization: Bearer $${KEY_VARIABLE}" \\
   -H "Content-Type: application/json" \\
   -d ${shellQuote(JSON.stringify({ model, messages: MESSAGES }))}`,
 
-  python: (baseUrl, model) => `# pip install openai
+  python: ({ baseUrl, model }) => `# pip install openai
 import os
 from openai import OpenAI
 
@@ -36,33 +50,75 @@ completion = client.chat.completions.create(
 )
 print(completion.choices[0].message.content)`,
 
-  java: (baseUrl, model) => `// java Chat.java
-import java.net.URI;
-import java.net.http.*;
+  java: ({ root, model, version }) => `import coop.sahkar.client.*;
 
 public class Chat {
-    public static void main(String[] args) throws Exception {
-        String body = """
-            ${JSON.stringify({ model, messages: MESSAGES }).replaceAll("\\", "\\\\")}
-            """;
-        var request = HttpRequest.newBuilder(URI.create(${JSON.stringify(`${baseUrl}/chat/completions`)}))
-            .header("Authorization", "Bearer " + System.getenv("${KEY_VARIABLE}"))
-            .header("Content-Type", "application/json")
-            .POST(HttpRequest.BodyPublishers.ofString(body))
-            .build();
-        var response = HttpClient.newHttpClient().send(request, HttpResponse.BodyHandlers.ofString());
-        System.out.println(response.body());
+    public static void main(String[] args) {
+        try (var client = InferenceClient.connect(${JSON.stringify(root)})) {
+            var request = InferenceRequest.ask(${JSON.stringify(model)}, "Hello");
+            System.out.println(client.complete(request).answer());
+        }
     }
-}`,
+}
+
+/* In pom.xml:
+<repositories>
+    <repository><id>sahkar</id><url>${root}/maven</url></repository>
+</repositories>
+<dependencies>
+    <dependency>
+        <groupId>coop.sahkar</groupId>
+        <artifactId>sahkar-client</artifactId>
+        <version>${version}</version>
+    </dependency>
+</dependencies>
+*/`,
+
+  codex: ({ baseUrl, model, context }) => `# ~/.codex/config.toml
+model = ${JSON.stringify(model)}
+model_provider = "sahkar"
+model_context_window = ${context}
+
+[model_providers.sahkar]
+name = "Sahkar"
+base_url = ${JSON.stringify(baseUrl)}
+wire_api = "responses"
+env_key = "${KEY_VARIABLE}"
+stream_idle_timeout_ms = ${TIMEOUT_MILLIS}`,
+
+  claude: ({ root, model, context }) => `export ANTHROPIC_BASE_URL=${shellQuote(root)}
+export ANTHROPIC_AUTH_TOKEN="$${KEY_VARIABLE}"
+export ANTHROPIC_MODEL=${shellQuote(model)}
+export CLAUDE_CODE_MAX_CONTEXT_TOKENS=${context}
+export CLAUDE_CODE_MAX_OUTPUT_TOKENS=${outputTokens(context)}
+export API_TIMEOUT_MS=${TIMEOUT_MILLIS}
+export CLAUDE_STREAM_IDLE_TIMEOUT_MS=${TIMEOUT_MILLIS}
+claude`,
+
+  opencode: ({ baseUrl, model, context }) => {
+    const sahkar = {
+      npm: "@ai-sdk/openai-compatible",
+      options: { baseURL: baseUrl, apiKey: `{env:${KEY_VARIABLE}}`, timeout: false },
+      models: { [model]: { limit: { context, output: outputTokens(context) } } },
+    };
+    const settings = { model: `sahkar/${model}`, provider: { sahkar } };
+    return `// ~/.config/opencode/opencode.jsonc\n${JSON.stringify(settings, null, 2)}`;
+  },
 };
 
 /** @param {{ about: import("./about.js").About }} props */
 export function Snippets({ about }) {
-  const [language, setLanguage] = useState(/** @type {keyof typeof LANGUAGES} */ ("curl"));
-  const models = useFetch("v1/models").value;
+  const [client, setClient] = useState(/** @type {keyof typeof CLIENTS} */ ("curl"));
+  const [chosen, setChosen] = useState("");
+  const list = useFetch("v1/models").value;
   const certificate = useFetch(location.protocol === "https:" ? "health/certificate" : "").value;
-  const model = models?.data.find((/** @type {any} */ entry) => entry.ready) ?? models?.data[0];
+  const installer = useFetch(client === "java" ? "v1/installer" : "").value;
+  /** @type {{ id: string, ready: boolean, encoder?: boolean, context_length: number }[]} */
+  const models = (list?.data ?? []).filter((/** @type {any} */ entry) => !entry.encoder);
+  const model =
+    models.find((entry) => entry.id === chosen) ?? models.find((entry) => entry.ready) ?? models[0];
   const baseUrl = apiBaseUrl(about);
+  const saveCa = () => download("ca.pem", new Blob([about.ca_certificate ?? ""]));
   return section(
     "api",
     t("useApi"),
@@ -70,16 +126,41 @@ export function Snippets({ about }) {
     h(Copyable, { label: t("baseUrl"), text: baseUrl }),
     h(ToggleGroup, {
       label: t("example"),
-      options: LANGUAGES,
-      selected: language,
-      onSelect: setLanguage,
+      options: CLIENTS,
+      selected: client,
+      onSelect: setClient,
     }),
-    models &&
+    models.length > 1 &&
+      h(
+        "label",
+        { class: "model-picker" },
+        t("model"),
+        " ",
+        h(
+          "select",
+          {
+            value: model?.id,
+            onChange: (/** @type {any} */ event) => setChosen(event.target.value),
+          },
+          models.map(({ id }) => h("option", { key: id, value: id }, id)),
+        ),
+      ),
+    list &&
       h(Copyable, {
         id: "snippet",
-        label: LANGUAGES[language],
-        text: SNIPPETS[language](baseUrl, model?.id ?? "MODEL"),
+        label: CLIENTS[client],
+        text: SNIPPETS[client]({
+          baseUrl,
+          root: baseUrl.replace(/\/v1$/, ""),
+          model: model?.id ?? "MODEL",
+          context: model?.context_length ?? 0,
+          version: installer?.maven_version ?? "VERSION",
+        }),
       }),
-    certificate?.trusted === false && h("p", { class: "muted" }, t("privateCertificate")),
+    client in AGENTS && h("p", { class: "muted" }, t("agentIntro")),
+    certificate?.trusted === false && [
+      h("p", { class: "muted" }, t("privateCertificate")),
+      h("button", { type: "button", onClick: saveCa }, t("downloadCa")),
+    ],
   );
 }

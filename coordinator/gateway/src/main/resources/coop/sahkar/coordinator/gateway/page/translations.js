@@ -138,9 +138,10 @@ export const TEXTS = {
     "अभी कोई मॉडल उत्तर नहीं दे सकता। क्या कमी है, यह पूल वाला पन्ना बताता है।",
   ],
   modelUnavailable: [
-    "The model of this chat cannot answer now; {model} does instead.",
-    "इस बातचीत का मॉडल अभी उत्तर नहीं दे सकता; उसकी जगह {model} देगा।",
+    "{model} cannot answer now. Wait for it, or choose another model.",
+    "{model} अभी उत्तर नहीं दे सकता। इंतज़ार करें, या दूसरा मॉडल चुनें।",
   ],
+  modelGone: ["no longer in the pool", "अब पूल में नहीं"],
   system: ["Instructions to the model", "मॉडल के लिए निर्देश"],
   systemHint: ["For example: Answer in short sentences.", "जैसे: छोटे वाक्यों में उत्तर दो।"],
   disableReasoning: ["Answer without thinking first", "बिना सोचे सीधे उत्तर"],
@@ -331,8 +332,8 @@ export const TEXTS = {
   uncheckedLayers: ["Never checked: {layers}.", "कभी जाँच नहीं हुई: {layers}।"],
   andOthers: ["{layers} and others", "{layers} और दूसरी"],
   singleReplica: [
-    "Only one machine holds {layers}; yours could hold them too.",
-    "{layers} केवल एक मशीन के पास हैं; आपकी मशीन भी उन्हें रख सकती है।",
+    "No second machine holds {layers}; yours could.",
+    "{layers} की दूसरी प्रति किसी मशीन के पास नहीं; आपकी मशीन उन्हें रख सकती है।",
   ],
   replicated: [
     "Every layer is on {count} machines or more: any one may leave.",
@@ -606,6 +607,12 @@ export const TEXTS = {
     "कोड पाने के लिए नए डिवाइस पर यह पन्ना खोलें, या वहाँ “sahkar member register” चलाएँ। किसी और का दिया कोड कभी न डालें: वह आपके नाम से मत दे सकेगा और साइन इन कर सकेगा।",
   ],
   deviceRemoveNamed: ["Remove the device {id}", "डिवाइस {id} हटाएँ"],
+  deviceUnnamed: ["Unnamed device", "बिना नाम का डिवाइस"],
+  deviceRemove: ["Remove and sign out", "हटाएँ और साइन आउट करें"],
+  deviceKeyUnknown: [
+    "Its API key is not known; also revoke that in the list of keys.",
+    "इसकी API कुंजी ज्ञात नहीं है; कुंजियों की सूची में उसे भी रद्द करें।",
+  ],
   deviceNotRegistered: [
     "This browser is not one of your signing devices. Use one of them, or add this one to your account.",
     "यह ब्राउज़र आपके हस्ताक्षर करने वाले डिवाइसों में नहीं है। उनमें से कोई इस्तेमाल करें, या इसे अपने खाते में जोड़ें।",
@@ -738,10 +745,15 @@ export const TEXTS = {
     "The pool is compatible with OpenAI’s API. The examples read your key from the environment variable {variable}.",
     "यह पूल OpenAI के API के अनुरूप है। उदाहरण आपकी कुंजी एनवायरनमेंट वेरिएबल {variable} से पढ़ते हैं।",
   ],
+  agentIntro: [
+    "The context is the model’s, and the timeouts allow for a model that must be loaded first.",
+    "संदर्भ मॉडल का अपना है, और टाइमआउट इतने लंबे हैं कि मॉडल पहले लोड हो सके।",
+  ],
+  downloadCa: ["Download ca.pem", "ca.pem डाउनलोड करें"],
   example: ["Example", "उदाहरण"],
   privateCertificate: [
-    "If a client rejects this pool’s certificate, ask the operator for ca.pem. Set SSL_CERT_FILE to it for curl and Python, or import it into Java’s trust store.",
-    "अगर कोई क्लाइंट इस पूल का प्रमाणपत्र न माने, तो संचालक से ca.pem माँगें। curl और Python के लिए उसे SSL_CERT_FILE में दें, या Java के ट्रस्ट स्टोर में जोड़ें।",
+    "This pool has no public certificate, so clients need its ca.pem. Set SSL_CERT_FILE to that file for curl, Python, Codex and the Java library, and NODE_EXTRA_CA_CERTS for Claude Code and opencode. Maven needs it in Java’s trust store.",
+    "इस पूल का प्रमाणपत्र सार्वजनिक नहीं है, इसलिए क्लाइंट को इसकी ca.pem चाहिए। curl, Python, Codex और Java लाइब्रेरी के लिए वह फ़ाइल SSL_CERT_FILE में दें, और Claude Code तथा opencode के लिए NODE_EXTRA_CA_CERTS में। Maven के लिए उसे Java के ट्रस्ट स्टोर में जोड़ें।",
   ],
 
   invitations: ["Invitations", "निमंत्रण"],
