@@ -1,10 +1,16 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.InferenceException;
+import coop.sahkar.client.RankedDocument;
+import coop.sahkar.client.RetrievalOptions;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.ring.RingOptions;
 import java.net.http.HttpResponse;
 import java.nio.file.Path;
@@ -124,6 +130,97 @@ class EncoderIT {
         assertThat(embedded.at("/error/message").asString()).contains("602 tokens");
         assertThat(ranked.at("/error/param").asString()).isEqualTo("documents[35]");
         assertThat(truncated.get("prompt_eval_count").asInt()).isEqualTo(CONTEXT);
+    }
+
+    @Test
+    void theLimitsOfCohereAndVllmTruncateATextBeforeItIsComputed() throws Exception {
+        List<String> documents = List.of("boil an egg", "boil an egg " + TOO_LONG);
+        JsonNode cohere =
+                post(
+                        200,
+                        "/v2/rerank",
+                        "model",
+                        reranker,
+                        "query",
+                        "egg",
+                        "documents",
+                        documents,
+                        "max_tokens_per_doc",
+                        3);
+        JsonNode vllm =
+                post(
+                        200,
+                        "/v1/embeddings",
+                        "model",
+                        embedder,
+                        "input",
+                        documents,
+                        "truncate_prompt_tokens",
+                        5);
+
+        assertThat(cohere.at("/results/0/relevance_score").asDouble())
+                .isCloseTo(cohere.at("/results/1/relevance_score").asDouble(), within(1e-4));
+        assertThat(vllm.at("/usage/prompt_tokens").asInt()).isEqualTo(10);
+        assertThat(
+                        post(
+                                        400,
+                                        "/v1/embeddings",
+                                        "model",
+                                        embedder,
+                                        "input",
+                                        "a",
+                                        "truncate_prompt_tokens",
+                                        0)
+                                .at("/error/param")
+                                .asString())
+                .isEqualTo("truncate_prompt_tokens");
+    }
+
+    @Test
+    void theLibraryEmbedsAndReranksLikeTheHttpApi() throws Exception {
+        List<String> texts = new ArrayList<>(Collections.nCopies(300, "egg"));
+        texts.set(280, TOO_LONG);
+        JsonNode vector =
+                post(200, "/v1/embeddings", "model", embedder, "input", "egg")
+                        .at("/data/0/embedding");
+        JsonNode score =
+                post(
+                                200,
+                                "/v1/rerank",
+                                "model",
+                                reranker,
+                                "query",
+                                "eggs",
+                                "documents",
+                                List.of("egg"))
+                        .at("/results/0/relevance_score");
+
+        try (InferenceClient client =
+                InferenceClient.builder().pool(pool.address()).time(TestDefaults.TIME).build()) {
+            assertThatThrownBy(() -> client.embed(embedder, texts))
+                    .isInstanceOf(InferenceException.class)
+                    .hasMessageContaining("[280]");
+            List<float[]> vectors =
+                    client.embed(embedder, texts, RetrievalOptions.DEFAULT.truncating()).vectors();
+            assertThat(vectors).hasSize(300);
+            assertThat((double) vectors.getLast()[7])
+                    .isCloseTo(vector.get(7).asDouble(), within(1e-3));
+            assertThat(
+                            client.embed(
+                                            embedder,
+                                            List.of("egg"),
+                                            RetrievalOptions.DEFAULT.withDimensions(8))
+                                    .vectors()
+                                    .getFirst())
+                    .hasSize(8);
+
+            RankedDocument best =
+                    client.rerank(reranker, "eggs", List.of("train", "egg")).getFirst();
+            assertThat(best.index()).isEqualTo(1);
+            assertThat(best.score()).isCloseTo(score.asDouble(), within(1e-2));
+            assertThatThrownBy(() -> client.embed(reranker, "egg"))
+                    .hasMessageContaining("is a reranker");
+        }
     }
 
     @Test

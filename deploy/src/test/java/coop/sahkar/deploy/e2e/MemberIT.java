@@ -138,6 +138,30 @@ class MemberIT {
     }
 
     @Test
+    void aDeviceHasANameAndIsSignedOutWhenItIsRemoved() {
+        succeed("laptop", "join", succeed("asha", "member", "link"));
+        String id =
+                succeed("laptop", "member")
+                        .replaceFirst(
+                                "(?s).*Device (\\w{16}): Command line[^\\n]*since[^\\n]*this machine.*",
+                                "$1");
+        String path = "/v1/account/signing-keys/" + id;
+        account("laptop").http().post(path, Map.of("name", "Old laptop"));
+        assertThatThrownBy(() -> account("bela").http().post(path, Map.of("name", "Mine")))
+                .hasMessageContaining("no such device");
+        assertThatThrownBy(() -> account("laptop").http().post(path, Map.of("name", "a\nb")))
+                .hasMessageContaining("one line");
+        assertThat(succeed("asha", "member")).contains(id + ": Old laptop, since");
+        assertThat(succeed("bela", "record")).doesNotContain("Old laptop");
+
+        succeed("asha", "member", "remove-device", id);
+
+        assertThat(fail("laptop", "member")).containsIgnoringCase("API key");
+        assertThat(succeed("asha", "member")).doesNotContain(id);
+        succeed("asha", "record", "verify");
+    }
+
+    @Test
     void aReplacementWithAnIssuedKeyNeedsAnotherMembersApproval() {
         String issued = succeed("omar", "keys", "create", "--account", "asha").strip();
         assertThat(succeed("asha", "keys"))
@@ -188,7 +212,7 @@ class MemberIT {
             succeed("chen", "vote", "yes", id); // so this device is never the least recently used
         }
         assertThat(succeed("new7", "vote", "no", id)).contains("1 against");
-        assertThat(fail("new0", "vote", "no", id)).contains("only a signed ballot");
+        assertThat(fail("new0", "vote", "no", id)).as("it is signed out").contains("API key");
 
         String next = succeed("chen", "member", "recovery-code");
         assertThat(fail("late", "join", link, "--recovery-code", code)).contains("was replaced");

@@ -67,6 +67,10 @@ final class Node implements AutoCloseable {
         await().untilAsserted(() -> assertThat(output()).contains(text));
     }
 
+    void closeInput() throws IOException {
+        process.getOutputStream().close();
+    }
+
     /** Kills the process with SIGKILL. */
     void kill() throws InterruptedException {
         process.destroyForcibly().waitFor();
