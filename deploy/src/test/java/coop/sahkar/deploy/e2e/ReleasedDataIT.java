@@ -480,6 +480,49 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format11KeepsTheNamesOfDevicesAndWhichApiKeyEachHas() throws IOException {
+        Path fixture = Path.of("src/test/resources/released/11").toAbsolutePath();
+        String firstKey = "sk-sahkar-ab86cb62b0604c278c5a7b403ed7fc2970f201602d70ca75";
+        String secondKey = "sk-sahkar-3b62e0e2eba3f4c9d59c76dd1216bef035235cdfccee1ff5";
+        run(
+                Map.of(),
+                "coordinator",
+                "restore",
+                fixture.resolve("backup").toString(),
+                "--id",
+                "alpha");
+        Files.copy(fixture.resolve("data/signing.key"), data().resolve("signing.key"));
+
+        withCoordinator(address -> {
+            assertThat(runAsOperator(address, "member", "--key", secondKey))
+                    .contains(
+                            "688fe4e4c1e11797: Command line on vm, since 2026-12-31T10:05:29Z",
+                            "3ba5a8c137af5e57: Command line on vm, since 2026-12-31T10:05:34Z");
+            assertThat(
+                            runAsOperator(
+                                    address,
+                                    "member",
+                                    "remove-device",
+                                    "3ba5a8c137af5e57",
+                                    "--key",
+                                    firstKey))
+                    .doesNotContain("3ba5a8c137af5e57");
+            assertThat(
+                            InProcessCli.run(
+                                            Map.of(),
+                                            "member",
+                                            "-c",
+                                            address,
+                                            "--key",
+                                            secondKey,
+                                            "--data",
+                                            data().toString())
+                                    .err())
+                    .contains("API key");
+        });
+    }
+
     @ParameterizedTest
     @ValueSource(ints = {1, 2, 3, 4, 5, 6, 7, 8, 9})
     void anEarlierFormatKeepsChatsOffTheDisksAndChargesCachedTokensInFull(int format)
