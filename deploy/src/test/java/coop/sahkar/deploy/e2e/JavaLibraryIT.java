@@ -41,7 +41,6 @@ class JavaLibraryIT {
 
     @TempDir private Path scratch = Path.of("");
     private final ResourceScope resources = new ResourceScope();
-    private String address = "";
 
     @AfterEach
     void stop() {
@@ -56,17 +55,21 @@ class JavaLibraryIT {
                 ConfiguredPath.orSkip(
                         "sahkar.test.encoders", "the folder of make_encoders.py", "real encoders");
         Path model = ConfiguredPath.orSkip("sahkar.test.model", "a GGUF file", "a real model");
-        address = "localhost:" + FreePort.pick();
+        int port = FreePort.pick();
+        int localPort = FreePort.pick();
+        String url = "https://pool.test:" + port;
         Path certificate = scratch.resolve("fullchain.pem");
-        OpenSsl.selfSigned(certificate, scratch.resolve("key.pem"), "DNS:localhost");
+        OpenSsl.selfSigned(certificate, scratch.resolve("key.pem"), "DNS:pool.test");
         Node coordinator =
                 start(
                         "coordinator",
                         "init",
                         "--public",
-                        address,
+                        url,
                         "--listen",
-                        address,
+                        "127.0.0.1:" + port,
+                        "--local-port",
+                        localPort,
                         "--raft-listen",
                         "127.0.0.1:0",
                         "--redirect-port",
@@ -82,13 +85,21 @@ class JavaLibraryIT {
         publish(encoders.resolve("ms-marco-MiniLM-L6-v2-F16.gguf"), "rerank");
         String key =
                 PublicPool.find(
-                        "sk-sahkar-\\S+",
-                        finish(start("keys", "create", "--account", "asha", "-c", address)));
+                        "sk-sahkar-\\S+", finish(start("keys", "create", "--account", "asha")));
 
         Path project = scratch.resolve("kitchen");
         Folders.copy(Path.of("src/test/library"), project);
         List<String> trust = trusting(java17, certificate);
-        build(project, java17, trust, certificate);
+        // The JVM that knows the pool's name knows no other, so third-party libraries come first.
+        String version =
+                JsonMapper.shared()
+                        .readTree(new Http("127.0.0.1:" + localPort).get("/v1/installer").body())
+                        .path("maven_version")
+                        .asString();
+        build(project, java17, List.of(), "http://127.0.0.1:" + localPort, version);
+        Folders.delete(scratch.resolve("repository/coop"));
+        Folders.delete(project.resolve("target"));
+        build(project, java17, trust, url, version);
 
         HttpServer fallback = fallback();
         ProcessBuilder application = new ProcessBuilder(java17.resolve("bin/java").toString());
@@ -100,7 +111,7 @@ class JavaLibraryIT {
                                 "-cp",
                                 "target/classes:target/dependency/*",
                                 "Kitchen",
-                                "https://" + address,
+                                url,
                                 "http://127.0.0.1:" + fallback.getAddress().getPort() + "/v1"));
         application.directory(project.toFile()).environment().put("SAHKAR_API_KEY", key);
         Node kitchen = resources.add(Node.start(application, "kitchen", scratch));
@@ -119,19 +130,8 @@ class JavaLibraryIT {
     }
 
     /** The build's own repository supplies what it has of plugins and third-party libraries. */
-    private void build(Path project, Path java17, List<String> trust, Path certificate)
+    private void build(Path project, Path java17, List<String> trust, String url, String version)
             throws IOException {
-        String installer =
-                finish(
-                        Node.start(
-                                new ProcessBuilder(
-                                        "curl",
-                                        "-fsS",
-                                        "--cacert",
-                                        certificate.toString(),
-                                        "https://" + address + "/v1/installer"),
-                                "curl",
-                                scratch));
         ProcessBuilder maven =
                 new ProcessBuilder(
                         System.getProperty("sahkar.test.maven", "mvn"),
@@ -142,12 +142,8 @@ class JavaLibraryIT {
                                 + System.getProperty(
                                         "localRepository",
                                         System.getProperty("user.home") + "/.m2/repository"),
-                        "-Dpool.url=https://" + address,
-                        "-Dpool.version="
-                                + JsonMapper.shared()
-                                        .readTree(installer)
-                                        .path("maven_version")
-                                        .asString(),
+                        "-Dpool.url=" + url,
+                        "-Dpool.version=" + version,
                         "org.apache.maven.plugins:maven-compiler-plugin:3.16.0:compile",
                         "org.apache.maven.plugins:maven-dependency-plugin:3.7.0:copy-dependencies");
         maven.directory(project.toFile())
@@ -161,7 +157,10 @@ class JavaLibraryIT {
                 .isDirectoryRecursivelyContaining("glob:**.jar");
     }
 
-    /** Returns JVM options with which the certificate is as good as one from a public CA. */
+    /**
+     * Returns JVM options that resolve the pool's name, and trust its certificate like a public
+     * one.
+     */
     private List<String> trusting(Path java, Path certificate) throws Exception {
         KeyStore roots =
                 KeyStore.getInstance(
@@ -175,6 +174,9 @@ class JavaLibraryIT {
             roots.store(out, STORE_PASSWORD.toCharArray());
         }
         return List.of(
+                "-Djdk.net.hosts.file="
+                        + Files.writeString(
+                                scratch.resolve("hosts"), "127.0.0.1 localhost pool.test\n"),
                 "-Djavax.net.ssl.trustStore=" + file,
                 "-Djavax.net.ssl.trustStorePassword=" + STORE_PASSWORD);
     }
@@ -197,7 +199,7 @@ class JavaLibraryIT {
     }
 
     private void publish(Path file, String name) throws IOException {
-        finish(start("publish", file, "--name", name, "-c", address));
+        finish(start("publish", file, "--name", name));
     }
 
     private Node start(Object... arguments) throws IOException {
