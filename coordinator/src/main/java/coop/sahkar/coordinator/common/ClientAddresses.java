@@ -18,7 +18,9 @@ public final class ClientAddresses {
     /** Returns the caller at the tunnel's far end; empty if the request came another way. */
     public static Optional<InetSocketAddress> tunnelSource(ServiceRequestContext context) {
         Channel channel = context.log().partial().channel();
-        return Optional.ofNullable(channel == null ? null : channel.attr(TUNNEL_SOURCE).get());
+        return channel != null && channel.hasAttr(TUNNEL_SOURCE)
+                ? Optional.ofNullable(channel.attr(TUNNEL_SOURCE).get())
+                : Optional.empty();
     }
 
     /** A tunnel passes a caller's own {@code X-Forwarded-For} on, so that does not count there. */

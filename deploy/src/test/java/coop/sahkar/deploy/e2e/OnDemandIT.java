@@ -656,11 +656,13 @@ class OnDemandIT {
                     };
             pool.run("models", "pin", "two");
             assertThat(await().until(next, Objects::nonNull))
-                    .startsWith("one is down.")
+                    .startsWith("Sahkar: one is down.")
                     .contains("more memory");
 
             pool.run("models", "unpin", "two");
-            assertThat(await().until(next, Objects::nonNull)).isEqualTo("one is available again.");
+            assertThat(await().until(next, Objects::nonNull))
+                    .isEqualTo(
+                            "Sahkar: one is available again.\nhttp://" + pool.address() + "/pool");
         } finally {
             service.stop(0);
         }

@@ -24,7 +24,7 @@ class JarVersionIT {
         try (Stream<Path> jars = Files.list(LIBRARIES)) {
             for (Path jar : jars.toList()) {
                 String name = jar.getFileName().toString();
-                if (name.startsWith("sahkar-")) {
+                if (name.startsWith("sahkar-") && name.endsWith(".jar")) {
                     versions.put(name, version(jar));
                 }
             }

@@ -105,7 +105,9 @@ public final class ConnectionDiagnosis {
                                     Advice.START_COORDINATOR.text(),
                                     Endpoint.isLoopbackLiteral(address.toString())
                                             ? ""
-                                            : " If it runs, it may serve only its own machine: stop it, and run 'sahkar home' there.");
+                                            : " If it runs, it may serve only its own machine: "
+                                                    + Advice.OPEN_LOCAL_POOL.text()
+                                                    + ".");
             case NO_RESPONSE ->
                     "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
                             .formatted(address);

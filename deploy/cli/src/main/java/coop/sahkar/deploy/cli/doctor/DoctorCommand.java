@@ -18,6 +18,7 @@ import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -112,7 +113,9 @@ public final class DoctorCommand extends Subcommand {
                                 saved.listen().isLoopback() && saved.advertised().isEmpty())
                         .isPresent()) {
             lines.add(
-                    "Friends cannot reach this pool: it serves only this machine. To invite them, stop it and run 'sahkar home'.");
+                    "Friends cannot reach this pool: it serves only this machine. To invite them, "
+                            + Advice.OPEN_LOCAL_POOL.text()
+                            + ".");
         }
         snapshot.pool()
                 .ifPresent(pool ->

@@ -27,6 +27,8 @@ public enum Advice {
               sahkar chat\
             """),
     START_COORDINATOR("start it ('sahkar coordinator')", "ask the pool's operator to start it"),
+    OPEN_LOCAL_POOL(
+            "stop it, and run 'sahkar home' there", "ask the pool's operator to open it to others"),
     START_REMOTE_COORDINATOR(
             "sahkar coordinator, on its machine", "ask the pool's operator to start it"),
     CHECK_MAJORITY(

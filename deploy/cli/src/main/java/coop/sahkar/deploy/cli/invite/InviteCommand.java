@@ -5,6 +5,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -134,7 +135,9 @@ public final class InviteCommand extends Subcommand {
         String host = URI.create(link).getHost();
         if (host != null && new Endpoint(host.replaceAll("[\\[\\]]", ""), 0).isLoopback()) {
             note(
-                    "The link works only on the coordinator's machine. To invite others, run the pool with 'sahkar home', or on a server with --public NAME.");
+                    "The link works only on the coordinator's machine. To invite others, "
+                            + Advice.OPEN_LOCAL_POOL.text()
+                            + "; a server needs --public NAME.");
         }
         if (link.startsWith("http:")) {
             note(
