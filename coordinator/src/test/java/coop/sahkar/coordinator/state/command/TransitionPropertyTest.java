@@ -252,7 +252,7 @@ public class TransitionPropertyTest {
     private static Command governance(Random random, PoolState state) {
         int level =
                 state.recent().size() > COMMANDS * 2 / 3
-                        ? FeatureLevel.MEMBER_RIGHTS
+                        ? FeatureLevel.DEVICE_NAMES
                         : FeatureLevel.RECORD;
         if (state.cluster().level() < level && state.recent().size() > COMMANDS / 4) {
             return state.cluster().coordinators().values().stream()
@@ -273,7 +273,8 @@ public class TransitionPropertyTest {
                         state,
                         name,
                         new Statement.NewApiKey("%064x".formatted(100 + random.nextInt(9))));
-        return switch (random.nextInt(7)) {
+        return switch (random.nextInt(8)) {
+            case 7 -> nameDevice(state, keys);
             case 0, 1 ->
                     new Command.RegisterSigningKey(
                             key.id(), device.key(), random.nextInt(4) == 0, 1);
@@ -288,6 +289,18 @@ public class TransitionPropertyTest {
                             random.nextInt(state.governance().record().size() + 2));
             default -> new Command.AdvanceRecord(random.nextLong(1L << 31));
         };
+    }
+
+    /** Picks a key whose account has a device, since a random one rarely does. */
+    private static Command nameDevice(PoolState state, List<ApiKey> keys) {
+        return keys.stream()
+                .filter(key -> key.isActive() && key.isOwn())
+                .flatMap(key ->
+                        state.governance().member(key.accountId()).devices().stream()
+                                .map(device ->
+                                        new Command.NameDevice(key.id(), device.id(), "Phone")))
+                .findFirst()
+                .orElse(new Command.NameDevice("none", "none", ""));
     }
 
     /**
