@@ -8,6 +8,10 @@
         <maven.compiler.release>17</maven.compiler.release>
     </properties>
 
+    <build>
+        <sourceDirectory>.</sourceDirectory>
+    </build>
+
     <repositories>
         <repository>
             <id>sahkar</id>

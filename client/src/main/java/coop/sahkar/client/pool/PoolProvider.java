@@ -96,7 +96,7 @@ public final class PoolProvider implements Provider {
             }
         }
 
-        Connection with(@Nullable String newKey, Transport newTransport) {
+        private Connection with(@Nullable String newKey, Transport newTransport) {
             return new Connection(addresses, timeout, newKey, newTransport, time);
         }
     }

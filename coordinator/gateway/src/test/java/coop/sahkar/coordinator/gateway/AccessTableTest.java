@@ -372,6 +372,10 @@ class AccessTableTest {
                         case "Accounts/SetPinned" -> "model: 'tiny' pinned: true";
                         case "Accounts/SetContextLength", "Accounts/SetDraftModel" ->
                                 "model: 'tiny'";
+                        case "RestrictedGeneration/Embed" ->
+                                generates ? "model: 'tiny' texts: 'hi'" : "";
+                        case "RestrictedGeneration/Rerank" ->
+                                generates ? "model: 'tiny' query: 'hi' texts: 'a'" : "";
                         case "Ledger/Read" -> "postings: true";
                         case "PublicRecord/GetEntries" -> "newest: 100";
                         case String name when generates && name.contains("Generation/") ->
