@@ -206,6 +206,7 @@ class SahkarTest {
         assertThat(without)
                 .containsExactlyInAnyOrder(
                         "demo",
+                        "home",
                         "coordinator",
                         "worker",
                         "drain",

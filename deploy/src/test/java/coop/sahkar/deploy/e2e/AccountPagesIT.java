@@ -182,29 +182,7 @@ class AccountPagesIT extends InBrowser {
                     .doesNotContain("Exception", "error");
             assertThat(Files.readString(source))
                     .contains(pool().address() + "/maven", "<version>1-a<");
-            int context =
-                    new ObjectMapper()
-                            .readTree(
-                                    run(
-                                            key,
-                                            "sh",
-                                            "-c",
-                                            "curl -sH \"Authorization: Bearer $SAHKAR_API_KEY\" "
-                                                    + pool().address()
-                                                    + "/v1/models"))
-                            .at("/data/0/context_length")
-                            .asInt();
-            assertThat(snippet(page, "Claude Code"))
-                    .contains(pool().address() + "'", "MAX_CONTEXT_TOKENS=" + context);
-            assertThat(snippet(page, "opencode"))
-                    .contains(pool().address() + "/v1", "\"context\": " + context);
-            assertThat(snippet(page, "Codex"))
-                    .contains(pool().address() + "/v1", "model_context_window = " + context);
-            hari.screenshot("agent-phone");
-            page.setViewportSize(1000, 900);
-            page.locator("#snippet").scrollIntoViewIfNeeded();
-            hari.screenshot("agent");
-            page.setViewportSize(320, 740);
+            assertAgentSettings(hari, key);
             assertThat(snippet(page, "Python")).contains(pool().address() + "/v1");
             Locator tokensToday = page.locator(".figures dd").first();
             page.waitForCondition(() -> tokensToday.textContent().matches("[1-9][\\d,]*"));
@@ -220,6 +198,28 @@ class AccountPagesIT extends InBrowser {
                     .waitFor(new Locator.WaitForOptions().setState(WaitForSelectorState.DETACHED));
             assertThat(run(key, "sh", "-c", snippet(page, "curl"))).contains("invalid_api_key");
         }
+    }
+
+    private void assertAgentSettings(Visitor member, String key) throws Exception {
+        Page page = member.page();
+        JsonNode models =
+                new ObjectMapper()
+                        .readTree(
+                                new Http(pool().address(), "authorization", "Bearer " + key)
+                                        .get("/v1/models")
+                                        .body());
+        int context = models.at("/data/0/context_length").asInt();
+        assertThat(snippet(page, "Claude Code"))
+                .contains(pool().address() + "'", "MAX_CONTEXT_TOKENS=" + context);
+        assertThat(snippet(page, "opencode"))
+                .contains(pool().address() + "/v1", "\"context\": " + context);
+        assertThat(snippet(page, "Codex"))
+                .contains(pool().address() + "/v1", "model_context_window = " + context);
+        member.screenshot("agent-phone");
+        page.setViewportSize(1000, 900);
+        page.locator("#snippet").scrollIntoViewIfNeeded();
+        member.screenshot("agent");
+        page.setViewportSize(320, 740);
     }
 
     /** The machine is mocked: only a pool with TLS has proven owners. */

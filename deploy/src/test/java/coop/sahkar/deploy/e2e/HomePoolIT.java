@@ -141,21 +141,7 @@ class HomePoolIT {
         founder.succeed("publish", Distribution.bundledModel(), "--min-stages", "3");
         assertThat(donors.getFirst().succeed("chat", QUESTION)).containsIgnoringCase("worker");
 
-        await().untilAsserted(() -> {
-            JsonNode workers =
-                    JsonMapper.shared()
-                            .readTree(founder.succeed("status", "--json"))
-                            .path("workers");
-            assertThat(
-                            workers.valueStream()
-                                    .map(worker ->
-                                            worker.path("links")
-                                                    .valueStream()
-                                                    .map(JsonNode::asString)
-                                                    .toList()))
-                    .hasSize(3)
-                    .allSatisfy(links -> assertThat(links).containsOnly("hole_punch"));
-        });
+        awaitDirectLinks(founder);
         assertThat(donors.getLast().succeed("chat", QUESTION)).containsIgnoringCase("worker");
         assertThat(founder.succeed("doctor", "--no-speed-report"))
                 .contains("Friends can reach this pool:")
@@ -210,6 +196,24 @@ class HomePoolIT {
 
         internet.configure("bela", "ip link set eth0 mtu 1280");
         awaitOutput(worker, "no longer drops large packets");
+    }
+
+    private static void awaitDirectLinks(Machine founder) {
+        await().untilAsserted(() -> {
+            JsonNode workers =
+                    JsonMapper.shared()
+                            .readTree(founder.succeed("status", "--json"))
+                            .path("workers");
+            assertThat(
+                            workers.valueStream()
+                                    .map(worker ->
+                                            worker.path("links")
+                                                    .valueStream()
+                                                    .map(JsonNode::asString)
+                                                    .toList()))
+                    .hasSize(3)
+                    .allSatisfy(links -> assertThat(links).containsOnly("hole_punch"));
+        });
     }
 
     private static Node tunnel(Machine machine, String... arguments) throws IOException {

@@ -59,26 +59,8 @@ class JavaLibraryIT {
         int localPort = FreePort.pick();
         String url = "https://pool.test:" + port;
         Path certificate = scratch.resolve("fullchain.pem");
-        OpenSsl.selfSigned(certificate, scratch.resolve("key.pem"), "DNS:pool.test");
-        Node coordinator =
-                start(
-                        "coordinator",
-                        "init",
-                        "--public",
-                        url,
-                        "--listen",
-                        "127.0.0.1:" + port,
-                        "--local-port",
-                        localPort,
-                        "--raft-listen",
-                        "127.0.0.1:0",
-                        "--redirect-port",
-                        0,
-                        "--tls-cert",
-                        certificate,
-                        "--tls-key",
-                        scratch.resolve("key.pem"));
-        PublicPool.awaitOutput(coordinator, "is ready");
+
+        Node coordinator = startCoordinator(url, port, localPort, certificate);
         start("worker", "--memory", "1G", "--drain-timeout", 0);
         publish(model, "chat");
         publish(encoders.resolve("all-MiniLM-L6-v2-F16.gguf"), "embed");
@@ -101,6 +83,49 @@ class JavaLibraryIT {
         Folders.delete(project.resolve("target"));
         build(project, java17, trust, url, version);
 
+        Node kitchen = startApplication(project, java17, trust, url, key);
+        PublicPool.awaitOutput(kitchen, "Stop the pool");
+        coordinator.kill();
+        kitchen.closeInput();
+
+        assertThat(finish(kitchen))
+                .contains(
+                        "dimensions: 384",
+                        "best: Boil an egg",
+                        "record: Verdict[food=",
+                        "call: Timer[food=",
+                        "fallback: From the other provider.");
+        System.out.println(kitchen.output());
+    }
+
+    private Node startCoordinator(String url, int port, int localPort, Path certificate)
+            throws Exception {
+        OpenSsl.selfSigned(certificate, scratch.resolve("key.pem"), "DNS:pool.test");
+        Node coordinator =
+                start(
+                        "coordinator",
+                        "init",
+                        "--public",
+                        url,
+                        "--listen",
+                        "127.0.0.1:" + port,
+                        "--local-port",
+                        localPort,
+                        "--raft-listen",
+                        "127.0.0.1:0",
+                        "--redirect-port",
+                        0,
+                        "--tls-cert",
+                        certificate,
+                        "--tls-key",
+                        scratch.resolve("key.pem"));
+        PublicPool.awaitOutput(coordinator, "is ready");
+        return coordinator;
+    }
+
+    private Node startApplication(
+            Path project, Path java17, List<String> trust, String url, String key)
+            throws IOException {
         HttpServer fallback = fallback();
         ProcessBuilder application = new ProcessBuilder(java17.resolve("bin/java").toString());
         application.command().addAll(trust);
@@ -114,19 +139,7 @@ class JavaLibraryIT {
                                 url,
                                 "http://127.0.0.1:" + fallback.getAddress().getPort() + "/v1"));
         application.directory(project.toFile()).environment().put("SAHKAR_API_KEY", key);
-        Node kitchen = resources.add(Node.start(application, "kitchen", scratch));
-        PublicPool.awaitOutput(kitchen, "Stop the pool");
-        coordinator.kill();
-        kitchen.closeInput();
-
-        assertThat(finish(kitchen))
-                .contains(
-                        "dimensions: 384",
-                        "best: Boil an egg",
-                        "record: Verdict[food=",
-                        "call: Timer[food=",
-                        "fallback: From the other provider.");
-        System.out.println(kitchen.output());
+        return resources.add(Node.start(application, "kitchen", scratch));
     }
 
     /** The build's own repository supplies what it has of plugins and third-party libraries. */

@@ -122,7 +122,9 @@ final class RandomValues {
         if (type == Optional.class) {
             return Optional.of(next(arguments[0]));
         } else if (Map.class.isAssignableFrom(type)) {
-            return new TreeMap<>(Map.of(next(arguments[0]), next(arguments[1])));
+            Object key = next(arguments[0]);
+            Map<Object, Object> map = Map.of(key, next(arguments[1]));
+            return key instanceof Comparable ? new TreeMap<>(map) : new HashMap<>(map);
         } else if (type == EnumSet.class) {
             return enumSet(next(arguments[0]));
         } else if (SortedSet.class.isAssignableFrom(type)) {

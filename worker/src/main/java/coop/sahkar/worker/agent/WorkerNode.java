@@ -244,15 +244,7 @@ public final class WorkerNode implements AutoCloseable {
         this.links = newControlLinks(library, random);
         resources.add(links);
         this.line = new LineMonitor(links::known, this::onLineChanged, time);
-        resources.add(line);
-        transport
-                .tls()
-                .ifPresent(tls ->
-                        resources.add(
-                                new PoolFinder(
-                                        links,
-                                        InvitationLink.pinOf(tls.credentials().authority()),
-                                        time)));
+        watchConnection(resources);
         this.neighbours = new NeighbourLinks(ring, links, transport, time);
         resources.add(neighbours);
         enableDirectLinks(port, resources);
@@ -278,6 +270,14 @@ public final class WorkerNode implements AutoCloseable {
         host.start();
         links.start(options.coordinators());
         certificate.startRenewal(links::known);
+    }
+
+    private void watchConnection(List<AutoCloseable> resources) {
+        resources.add(line);
+        transport
+                .tls()
+                .map(tls -> InvitationLink.pinOf(tls.credentials().authority()))
+                .ifPresent(pin -> resources.add(new PoolFinder(links, pin, time)));
     }
 
     private LlamaLibrary selectLibrary() throws StageException {

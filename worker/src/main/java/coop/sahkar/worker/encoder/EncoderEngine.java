@@ -3,7 +3,6 @@ package coop.sahkar.worker.encoder;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.worker.encoder.EncoderTokenizer.Input;
 import coop.sahkar.worker.engine.EngineListener;
 import coop.sahkar.worker.engine.EngineState;
@@ -62,10 +61,20 @@ public final class EncoderEngine implements AutoCloseable {
     /**
      * Texts to encode.
      *
-     * @param batch at least one text, and how to truncate them
+     * @param texts at least one
+     * @param query what a reranker scores each text against; empty for an embedding model
+     * @param truncate whether to truncate a text that is too long, instead of failing
+     * @param maxInputTokens the longest input, with the query; 0 for the model's context
+     * @param maxTextTokens the longest text, without the query; 0 for no limit
      * @param onProgress receives the tokens computed so far, on the engine's thread
      */
-    public record Job(TextBatch batch, IntConsumer onProgress) {}
+    public record Job(
+            List<String> texts,
+            String query,
+            boolean truncate,
+            int maxInputTokens,
+            int maxTextTokens,
+            IntConsumer onProgress) {}
 
     /** The outcome of a job. */
     public sealed interface Outcome {}
@@ -222,17 +231,17 @@ public final class EncoderEngine implements AutoCloseable {
 
     /** Tokenizes a task's texts, so that an invalid one fails it before anything is computed. */
     private void admit(Task task) {
-        TextBatch batch = task.job.batch();
-        EncoderTokenizer texts = tokenizer().limitedTo(batch.getMaxInputTokens());
-        int[] prefix = texts.prefix(batch.getQuery(), batch.getTruncate());
+        Job job = task.job;
+        EncoderTokenizer texts = tokenizer().limitedTo(job.maxInputTokens());
+        int[] prefix = texts.prefix(job.query(), job.truncate());
         if (prefix.length >= texts.maxTokens()) {
             task.fail(tooLong("query", prefix.length, texts));
             return;
         }
-        texts = texts.limitedTo(texts.inputLength(prefix, batch.getMaxTextTokens()));
-        for (String text : batch.getTextsList()) {
+        texts = texts.limitedTo(texts.inputLength(prefix, job.maxTextTokens()));
+        for (String text : job.texts()) {
             String field = "texts[" + task.inputs.size() + "]";
-            Input input = texts.input(prefix, text, batch.getTruncate());
+            Input input = texts.input(prefix, text, job.truncate());
             if (input.tokens().length > texts.maxTokens()) {
                 task.fail(tooLong(field, input.tokens().length, texts));
                 return;
@@ -297,7 +306,7 @@ public final class EncoderEngine implements AutoCloseable {
         }
         task.outputs.add(output);
         task.tokens += input.tokens().length;
-        if (task.outputs.size() == task.job.batch().getTextsCount()) {
+        if (task.outputs.size() == task.job.texts().size()) {
             task.outcome.complete(new Encoded(task.outputs, task.tokens));
         }
     }

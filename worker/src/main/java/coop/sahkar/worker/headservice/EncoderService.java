@@ -41,7 +41,12 @@ final class EncoderService {
         CompletableFuture<EncoderEngine.Outcome> outcome =
                 encoder.submit(
                         new EncoderEngine.Job(
-                                batch, tokens -> call.onNext(GenerationEvents.prefilled(tokens))));
+                                batch.getTextsList(),
+                                batch.getQuery(),
+                                batch.getTruncate(),
+                                batch.getMaxInputTokens(),
+                                batch.getMaxTextTokens(),
+                                tokens -> call.onNext(GenerationEvents.prefilled(tokens))));
         var _ = cancelled.thenRun(() -> outcome.cancel(false));
         var _ = outcome.thenAccept(result -> finish(result, call));
     }

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.worker.encoder.EncoderEngine.Outcome;
 import coop.sahkar.worker.encoder.EncoderTokenizer.Input;
@@ -81,8 +80,7 @@ class EncoderEngineTest {
     }
 
     private CompletableFuture<Outcome> submit(List<String> texts) {
-        return engine.submit(
-                new EncoderEngine.Job(TextBatch.newBuilder().addAllTexts(texts).build(), _ -> {}));
+        return engine.submit(new EncoderEngine.Job(texts, "", false, 0, 0, _ -> {}));
     }
 
     private static Problem problem(CompletableFuture<Outcome> outcome) {

@@ -21,7 +21,6 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.v1.TextBatch;
 import coop.sahkar.worker.encoder.EncoderEngine;
 import coop.sahkar.worker.stage.BatchInput;
 import java.lang.foreign.Arena;
@@ -122,14 +121,7 @@ class CausalRerankerTest {
                                 (_, _) -> {},
                                 Time.system())) {
             engine.launch();
-            return engine.submit(
-                            new EncoderEngine.Job(
-                                    TextBatch.newBuilder()
-                                            .addAllTexts(documents)
-                                            .setQuery(QUERY)
-                                            .setTruncate(truncate)
-                                            .build(),
-                                    _ -> {}))
+            return engine.submit(new EncoderEngine.Job(documents, QUERY, truncate, 0, 0, _ -> {}))
                     .get();
         }
     }

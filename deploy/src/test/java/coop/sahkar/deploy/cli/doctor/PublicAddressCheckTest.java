@@ -124,7 +124,11 @@ class PublicAddressCheckTest {
                 .extracting(Finding::type)
                 .containsExactly(FindingType.PUBLIC_NAME_PRIVATE);
         assertThat(String.join("\n", check.notes()))
-                .contains("reaches this pool", "valid until", "Not checked: DNS and firewalls");
+                .contains(
+                        "reaches this pool",
+                        "valid until",
+                        "Not checked: whether browsers",
+                        "only from the same network");
     }
 
     @Test

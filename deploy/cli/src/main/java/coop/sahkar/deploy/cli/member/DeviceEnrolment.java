@@ -4,7 +4,7 @@ import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
-import coop.sahkar.deploy.cli.worker.MachineName;
+import coop.sahkar.deploy.cli.support.MachineName;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.Member;

@@ -18,6 +18,7 @@ import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.Logging;
+import coop.sahkar.deploy.cli.support.MachineName;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;

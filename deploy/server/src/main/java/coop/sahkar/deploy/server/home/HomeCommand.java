@@ -46,7 +46,7 @@ import picocli.CommandLine.TypeConversionException;
 @Command(
         name = "home",
         description = {
-            "Run an encrypted pool on this PC, lend the PC to it, and print an invitation.", "",
+            "Run a pool on this PC, lend the PC, and print an invitation.", "",
             "The first start founds the pool, or converts that of 'sahkar coordinator' with its models, and creates your operator account. The pool then requires API keys. Other computers in this network reach it at this PC's address, and find it again when that changes.",
                     "",
             "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/home.md has the steps. Addresses, ports and limits are remembered. Ctrl-C stops the pool.",

@@ -1,4 +1,4 @@
-package coop.sahkar.deploy.cli.worker;
+package coop.sahkar.deploy.cli.support;
 
 import coop.sahkar.proto.Limits;
 import java.io.IOException;
