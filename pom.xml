@@ -305,16 +305,6 @@
                 <version>${jackson.version}</version>
             </dependency>
             <dependency>
-                <groupId>com.github.victools</groupId>
-                <artifactId>jsonschema-generator</artifactId>
-                <version>${jsonschema-generator.version}</version>
-            </dependency>
-            <dependency>
-                <groupId>com.github.victools</groupId>
-                <artifactId>jsonschema-module-jackson</artifactId>
-                <version>${jsonschema-generator.version}</version>
-            </dependency>
-            <dependency>
                 <groupId>org.jmdns</groupId>
                 <artifactId>jmdns</artifactId>
                 <version>${jmdns.version}</version>

@@ -38,10 +38,14 @@
         <dependency>
             <groupId>com.github.victools</groupId>
             <artifactId>jsonschema-generator</artifactId>
+            <version>${jsonschema-generator.version}</version>
+            <optional>true</optional>
         </dependency>
         <dependency>
             <groupId>com.github.victools</groupId>
             <artifactId>jsonschema-module-jackson</artifactId>
+            <version>${jsonschema-generator.version}</version>
+            <optional>true</optional>
         </dependency>
         <dependency>
             <groupId>coop.sahkar</groupId>
@@ -69,5 +73,57 @@
                 </plugin>
             </plugins>
         </pluginManagement>
+        <plugins>
+            <plugin>
+                <groupId>org.apache.maven.plugins</groupId>
+                <artifactId>maven-jar-plugin</artifactId>
+                <configuration>
+                    <!-- Otherwise a second build would shade the shaded jar. -->
+                    <forceCreation>true</forceCreation>
+                </configuration>
+            </plugin>
+            <!-- A private copy of the schema generator: OpenAI's and Anthropic's SDKs need an incompatible version. -->
+            <plugin>
+                <groupId>org.apache.maven.plugins</groupId>
+                <artifactId>maven-shade-plugin</artifactId>
+                <version>3.6.1</version>
+                <executions>
+                    <execution>
+                        <goals>
+                            <goal>shade</goal>
+                        </goals>
+                        <configuration>
+                            <createDependencyReducedPom>false</createDependencyReducedPom>
+                            <artifactSet>
+                                <includes>
+                                    <include>com.github.victools:*</include>
+                                    <include>com.fasterxml:classmate</include>
+                                </includes>
+                            </artifactSet>
+                            <relocations>
+                                <relocation>
+                                    <pattern>com.github.victools</pattern>
+                                    <shadedPattern>sahkar.shaded.victools</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>com.fasterxml.classmate</pattern>
+                                    <shadedPattern>sahkar.shaded.classmate</shadedPattern>
+                                </relocation>
+                            </relocations>
+                            <filters>
+                                <filter>
+                                    <artifact>com.*:*</artifact>
+                                    <excludes>
+                                        <exclude>**/module-info.class</exclude>
+                                        <exclude>META-INF/MANIFEST.MF</exclude>
+                                        <exclude>META-INF/maven/**</exclude>
+                                    </excludes>
+                                </filter>
+                            </filters>
+                        </configuration>
+                    </execution>
+                </executions>
+            </plugin>
+        </plugins>
     </build>
 </project>
