@@ -7,6 +7,7 @@ import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.Route;
 import com.microsoft.playwright.options.ColorScheme;
+import com.microsoft.playwright.options.RequestOptions;
 import com.microsoft.playwright.options.WaitForSelectorState;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
@@ -202,12 +203,13 @@ class AccountPagesIT extends InBrowser {
 
     private void assertAgentSettings(Visitor member, String key) throws Exception {
         Page page = member.page();
-        JsonNode models =
-                new ObjectMapper()
-                        .readTree(
-                                new Http(pool().address(), "authorization", "Bearer " + key)
-                                        .get("/v1/models")
-                                        .body());
+        String list =
+                page.request()
+                        .get(
+                                "http://" + pool().address() + "/v1/models",
+                                RequestOptions.create().setHeader("authorization", "Bearer " + key))
+                        .text();
+        JsonNode models = new ObjectMapper().readTree(list);
         int context = models.at("/data/0/context_length").asInt();
         assertThat(snippet(page, "Claude Code"))
                 .contains(pool().address() + "'", "MAX_CONTEXT_TOKENS=" + context);

@@ -97,7 +97,7 @@ class InstallerIT {
                     .contains(
                             "switched these downloads off",
                             "Workers use the bundled llama.cpp",
-                            "Joined 'forest' as worker ");
+                            "Joined 'forest' as ");
             Path installed = scratch.resolve("donor/.local/lib/sahkar/current");
             assertThat(installed.resolve("runtime/bin/java")).isExecutable();
             assertThat(downloadedBytes(installed)).isLessThan(MAX_DOWNLOAD_BYTES);

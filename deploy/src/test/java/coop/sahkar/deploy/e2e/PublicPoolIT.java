@@ -122,7 +122,7 @@ class PublicPoolIT {
                     .containsExactly(name);
             assertThat(onServer("coordinator status")).contains("leads");
             assertThat(onServer("doctor"))
-                    .contains("https://" + name + " does not respond", "Not checked")
+                    .contains("https://" + name + " does not respond", "Friends can reach")
                     .doesNotContain("does not answer");
         }
     }
