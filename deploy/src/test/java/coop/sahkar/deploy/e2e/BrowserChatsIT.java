@@ -308,7 +308,7 @@ class BrowserChatsIT extends InBrowser {
             gita.open("/");
             page.locator(".chat-footer").getByText("The coordinator is not responding.").waitFor();
             page.unroute("**/v1/models");
-            page.locator(".chat-settings select").waitFor();
+            page.locator(".model-picker select").waitFor();
             assertThat(page.locator(".error").count()).isZero();
         }
     }

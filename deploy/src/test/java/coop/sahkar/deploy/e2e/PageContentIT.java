@@ -32,7 +32,7 @@ class PageContentIT extends InBrowser {
                         }
                     });
             dara.open("/");
-            assertThat(page.locator(".chat-settings select").count()).as("models offered").isZero();
+            assertThat(page.locator(".model-picker select").count()).as("models offered").isZero();
             for (String mistyped : List.of("none-of-hers", "चाबी")) {
                 page.locator(".key-prompt input").fill(mistyped);
                 page.locator(".key-prompt .primary").click();
@@ -42,7 +42,7 @@ class PageContentIT extends InBrowser {
 
             page.locator(".key-prompt input").fill(key);
             page.locator(".key-prompt .primary").click();
-            page.locator(".chat-settings select").waitFor();
+            page.locator(".model-picker select").waitFor();
             assertThat(page.locator(".key-prompt").count()).isZero();
         }
     }
