@@ -466,9 +466,7 @@ class AccessTableTest {
     }
 
     private static void adoptTwoSettings(AccessTestPool pool) {
-        OperationClient host = pool.newClient(Sender.HOST_KEY);
-        String third =
-                host.ok("POST", "/v1/keys", Map.of("account", "third")).get("secret").stringValue();
+        pool.client(Sender.HOST_KEY).ok("POST", "/v1/keys", Map.of("account", "third"));
         Map<String, String> changes =
                 Map.of("pool.max_wait_millis", "20000", "pool.default_answer_tokens", "99");
         String id =
@@ -476,12 +474,10 @@ class AccessTableTest {
                         .ok("POST", "/v1/proposals", Map.of("why", "faster", "changes", changes))
                         .get("id")
                         .stringValue();
-        for (OperationClient voter :
-                List.of(
-                        pool.client(Sender.MEMBER),
-                        pool.client(Sender.OPERATOR),
-                        host.header("authorization", "Bearer " + third))) {
-            voter.ok("POST", "/v1/proposals/%s/vote".formatted(id), Map.of("in_favour", true));
+        // Two of three ballots decide, so the leader may close the vote before a third arrives.
+        for (Sender voter : List.of(Sender.MEMBER, Sender.OPERATOR)) {
+            pool.client(voter)
+                    .ok("POST", "/v1/proposals/%s/vote".formatted(id), Map.of("in_favour", true));
         }
         pool.advanceUntil(() -> !pool.state().governance().adoptedSettings().isEmpty());
     }
