@@ -1,7 +1,9 @@
 package coop.sahkar.worker.stage;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 
+import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.testing.StricterInCampaign;
@@ -12,7 +14,11 @@ import coop.sahkar.worker.engine.session.GenerationRingTest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import java.util.Set;
+import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Simulates hundreds of rings with random splits, sessions, log sizes and event orders, in which
@@ -29,6 +35,7 @@ public class RingFuzzTest {
         final long session;
         final int[] prompt;
         final List<Integer> committed = new ArrayList<>();
+        final Set<String> restarted = new TreeSet<>();
         SealedTicket ticket;
         RecordingSink sink = new RecordingSink();
         boolean cancelled;
@@ -42,6 +49,15 @@ public class RingFuzzTest {
 
         boolean isRunning() {
             return !cancelled && !sink.hasEnded();
+        }
+
+        /** Whether the head asked to replace a stage that did lose this generation's rows. */
+        boolean blamesARestartedStage() {
+            Problem problem = sink.problem;
+            return problem != null
+                    && restarted.stream()
+                            .anyMatch(id ->
+                                    problem.message().contains(id + " was lost: receives nothing"));
         }
     }
 
@@ -57,6 +73,13 @@ public class RingFuzzTest {
             }
         }
         assertThat(diskReads).as("pages resent from disk").isPositive();
+    }
+
+    /** In these seeds, a stage loses the rows whose credit its upstream stage waits for. */
+    @ParameterizedTest
+    @ValueSource(ints = {319, 1969, 2086, 3062, 3935})
+    void aStageWhoseCreditNeverReturnsIsBlamedAndTheGenerationResumes(int seed) {
+        assertThatNoException().isThrownBy(() -> runScenario(seed));
     }
 
     private static RingSimulation runScenario(int seed) {
@@ -85,6 +108,13 @@ public class RingFuzzTest {
         ring.settle();
         // Queued rows that a stage lost are resent after half of the stall timeout.
         ring.advance(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
+        // If they filled the credit window, the head asks for a new route instead.
+        for (Generation generation : generations) {
+            if (generation.blamesARestartedStage()) {
+                renewRoute(ring, route, generation);
+                ring.advance(EngineLimits.DEFAULT.stallMillis() / 4);
+            }
+        }
         generations.forEach(RingFuzzTest::check);
         // A restarted stage cannot forward a session's close, so downstream stages time it out.
         ring.advance(EngineLimits.DEFAULT.stallMillis() * 2);
@@ -135,7 +165,11 @@ public class RingFuzzTest {
                             .cancel(generation.ticket.ticket().session(), generation.startEpoch);
                 }
             }
-            case 1 -> renewRoute(ring, route, generation);
+            case 1 -> {
+                if (generation.isRunning()) {
+                    renewRoute(ring, route, generation);
+                }
+            }
             default -> restartStage(ring, 1 + random.nextInt(6), generations);
         }
     }
@@ -143,13 +177,11 @@ public class RingFuzzTest {
     /** Resumes the session from its committed tokens on a route with a newer epoch. */
     private static void renewRoute(
             RingSimulation ring, List<RouteStage> route, Generation generation) {
-        if (generation.isRunning()) {
-            generation.committed.addAll(generation.sink.tokens);
-            int epoch = generation.ticket.ticket().epoch() + 1;
-            generation.ticket = Routes.ticket(generation.session, epoch, route, 120);
-            generation.sink = new RecordingSink();
-            begin(ring, generation);
-        }
+        generation.committed.addAll(generation.sink.tokens);
+        int epoch = generation.ticket.ticket().epoch() + 1;
+        generation.ticket = Routes.ticket(generation.session, epoch, route, 120);
+        generation.sink = new RecordingSink();
+        begin(ring, generation);
     }
 
     /** Restarts a stage with empty state and reopens its sessions. */
@@ -161,6 +193,7 @@ public class RingFuzzTest {
                 if (generation.isRunning()) {
                     Sampling sampling = Routes.sampling(generation.session);
                     ring.reopen(generation.ticket, index, sampling);
+                    generation.restarted.add("w" + index);
                 }
             }
         }

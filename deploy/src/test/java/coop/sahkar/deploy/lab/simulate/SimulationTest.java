@@ -64,8 +64,12 @@ class SimulationTest {
     /** A seed in which no single worker holds a whole model. */
     private static final long SEVERAL_STAGES_SEED = 99;
 
+    /** A seed in which a coordinator answers a handover with a route that has another head. */
+    private static final long NEW_HEAD_SEED = 15;
+
     static LongStream seeds() {
-        return LongStream.rangeClosed(1, SEEDS);
+        return LongStream.concat(LongStream.rangeClosed(1, SEEDS), LongStream.of(NEW_HEAD_SEED))
+                .distinct();
     }
 
     static LongStream roughSeeds() {
