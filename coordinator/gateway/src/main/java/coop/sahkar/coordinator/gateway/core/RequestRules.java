@@ -243,7 +243,11 @@ public final class RequestRules {
                     Limits.MAX_POSITIONS),
             checkBias(sampling.getLogitBiasMap()),
             ExtendedSampling.check(sampling).orElse(null),
-            checkRange("top_logprobs", sampling.getChances(), 0, Limits.MAX_TOP_CHANCES + 1),
+            checkRange(
+                    "top_logprobs",
+                    sampling.getChances() == 0 ? 0 : sampling.getChances() - 1,
+                    0,
+                    Limits.MAX_TOP_CHANCES),
             checkGrammar(sampling.getGrammar())
         };
         for (Problem problem : problems) {

@@ -23,7 +23,7 @@ public final class GrpcResponseFormat {
     private GrpcResponseFormat() {}
 
     /**
-     * Replaces the request's response format with a grammar, unless it has a grammar already.
+     * Replaces the request's response format with a grammar, or validates the one that it has.
      *
      * @throws InvalidRequestException for the first error found
      */
@@ -38,7 +38,9 @@ public final class GrpcResponseFormat {
                                     "json_schema");
                 };
         GenerateRequest.Builder builder = request.toBuilder().clearForm().clearRequiredTools();
-        if (request.getSampling().getGrammar().isEmpty()) {
+        String grammar =
+                ResponseFormat.validateGrammar(request.getSampling().getGrammar(), "grammar");
+        if (grammar.isEmpty()) {
             List<Tool> offered = readTools(request.getChat());
             Set<String> names = Set.copyOf(request.getRequiredToolsList());
             List<Tool> required =
@@ -49,8 +51,9 @@ public final class GrpcResponseFormat {
                         "required_tools names a tool that the chat does not offer.");
             }
             ToolReader.Tools tools = new ToolReader.Tools(offered, required, true);
-            builder.getSamplingBuilder().setGrammar(tools.grammar(textGrammar));
+            grammar = tools.grammar(textGrammar);
         }
+        builder.getSamplingBuilder().setGrammar(grammar);
         return builder.build();
     }
 
