@@ -17,6 +17,7 @@ import java.util.List;
  * @param tried the failed attempts that came before, in order
  * @param reasoning the model's reasoning, without its tags; empty if it has none
  * @param answer the text without the reasoning
+ * @param logprobs the generated tokens' log probabilities, if the request asks for them
  */
 public record Completion(
         String text,
@@ -28,8 +29,10 @@ public record Completion(
         List<Part> parts,
         List<Tried> tried,
         String reasoning,
-        String answer) {
+        String answer,
+        List<TokenLogprob> logprobs) {
     public Completion {
+        logprobs = List.copyOf(logprobs);
         toolCalls = List.copyOf(toolCalls);
         parts = List.copyOf(parts);
         tried = List.copyOf(tried);
@@ -45,7 +48,18 @@ public record Completion(
             List<ToolCall> toolCalls,
             List<Part> parts,
             List<Tried> tried) {
-        this(text, finishReason, usage, timings, answering, toolCalls, parts, tried, "", text);
+        this(
+                text,
+                finishReason,
+                usage,
+                timings,
+                answering,
+                toolCalls,
+                parts,
+                tried,
+                "",
+                text,
+                List.of());
     }
 
     /** Why generation ended. */

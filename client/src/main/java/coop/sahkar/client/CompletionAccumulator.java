@@ -14,6 +14,7 @@ final class CompletionAccumulator {
     private final StringBuilder reasoning = new StringBuilder();
     private final StringBuilder answer = new StringBuilder();
     private final List<Part> parts = new ArrayList<>();
+    private final List<TokenLogprob> logprobs = new ArrayList<>();
     private volatile @Nullable Answering answering;
     private int countedTokens;
 
@@ -32,6 +33,7 @@ final class CompletionAccumulator {
     void add(TextPiece piece) {
         text.append(piece.text());
         countedTokens += piece.tokens();
+        logprobs.addAll(piece.logprobs());
     }
 
     void add(String reasoningText, String answerText) {
@@ -39,10 +41,13 @@ final class CompletionAccumulator {
         answer.append(answerText);
     }
 
-    /** Drops the reasoning of a failed attempt, unless another provider continues its text. */
+    /**
+     * Drops a failed attempt's reasoning and logprobs, unless another provider continues its text.
+     */
     void onAttemptFailed() {
         if (text.length() == 0) {
             reasoning.setLength(0);
+            logprobs.clear();
         }
     }
 
@@ -78,7 +83,8 @@ final class CompletionAccumulator {
                 parts,
                 tried(history),
                 reasoning.toString(),
-                answer.toString());
+                answer.toString(),
+                logprobs);
     }
 
     private Completion.Usage usage(Attempt attempt, AnswerEvent.Finished finished) {

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SortedSet;
@@ -40,6 +41,9 @@ import java.util.TreeSet;
  * @param toolChoice whether the model must call a tool
  * @param reasoningEffort how much a reasoning model reasons, such as {@code low} or {@code high};
  *     {@code none} turns reasoning off where the model allows it; empty for its default
+ * @param logprobs how many of the most likely tokens to report with each token's log probability;
+ *     empty for no logprobs
+ * @param extended further samplers and output constraints
  */
 public record GenerationOptions(
         int maxTokens,
@@ -60,7 +64,9 @@ public record GenerationOptions(
         boolean drafts,
         List<String> servedBy,
         ToolChoice toolChoice,
-        String reasoningEffort) {
+        String reasoningEffort,
+        OptionalInt logprobs,
+        ExtendedOptions extended) {
     private static final int DEFAULT_PENALTY_WINDOW = 64;
 
     /** Plain sampling at temperature 1 until the model stops. */
@@ -72,6 +78,7 @@ public record GenerationOptions(
         logitBias = Map.copyOf(logitBias);
         requireNonNegative("maxTokens", maxTokens);
         requireNonNegative("topK", topK);
+        requireNonNegative("logprobs", logprobs.orElse(0));
         logitBias.keySet().forEach(token -> requireNonNegative("logitBias", token));
         if (timeout.filter(t -> t.isZero() || t.isNegative()).isPresent()) {
             throw new IllegalArgumentException("timeout must be positive, not " + timeout.get());
@@ -116,7 +123,9 @@ public record GenerationOptions(
                 drafts,
                 servedBy,
                 ToolChoice.AUTO,
-                "");
+                "",
+                OptionalInt.empty(),
+                ExtendedOptions.NONE);
     }
 
     /** Creates options without a {@code servedBy} list. */
@@ -166,7 +175,8 @@ public record GenerationOptions(
      * OpenAI API or, where it has none, the names that most servers use.
      */
     public SortedSet<String> parameters() {
-        SortedSet<String> names = new TreeSet<>();
+        SortedSet<String> names = new TreeSet<>(extended.parameters().keySet());
+        addIf(names, "logprobs", logprobs.isPresent());
         addIf(names, "seed", seed.isPresent());
         addIf(names, "top_k", topK != 0);
         addIf(names, "min_p", minP != 0);
@@ -214,6 +224,8 @@ public record GenerationOptions(
         private List<String> servedBy = List.of();
         private ToolChoice toolChoice = ToolChoice.AUTO;
         private String reasoningEffort = "";
+        private OptionalInt logprobs = OptionalInt.empty();
+        private ExtendedOptions extended = ExtendedOptions.NONE;
 
         private Builder() {}
 
@@ -356,6 +368,20 @@ public record GenerationOptions(
             return this;
         }
 
+        /**
+         * Asks for each token's log probability, with the {@code top} most likely tokens, 0 to 20.
+         */
+        public Builder logprobs(int top) {
+            logprobs = OptionalInt.of(top);
+            return this;
+        }
+
+        /** Sets further samplers, such as DRY and XTC, and output constraints. */
+        public Builder extended(ExtendedOptions value) {
+            extended = value;
+            return this;
+        }
+
         public GenerationOptions build() {
             return new GenerationOptions(
                     maxTokens,
@@ -376,7 +402,9 @@ public record GenerationOptions(
                     drafts,
                     servedBy,
                     toolChoice,
-                    reasoningEffort);
+                    reasoningEffort,
+                    logprobs,
+                    extended);
         }
     }
 }

@@ -1,5 +1,7 @@
 package coop.sahkar.client;
 
+import java.util.List;
+
 /**
  * A chunk of a streamed completion.
  *
@@ -9,5 +11,15 @@ package coop.sahkar.client;
  *     report it
  * @param tokens the number of tokens committed with this chunk; 0 if the provider does not report
  *     it
+ * @param logprobs those tokens' log probabilities, if the request asks for them
  */
-public record TextPiece(String text, int position, int tokens) {}
+public record TextPiece(String text, int position, int tokens, List<TokenLogprob> logprobs) {
+    public TextPiece {
+        logprobs = List.copyOf(logprobs);
+    }
+
+    /** Creates a chunk without logprobs. */
+    public TextPiece(String text, int position, int tokens) {
+        this(text, position, tokens, List.of());
+    }
+}

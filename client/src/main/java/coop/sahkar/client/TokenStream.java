@@ -52,6 +52,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
 
     TokenStream(InferenceRequest request, long seed, Dispatcher dispatcher, Policy policy) {
         requireChosenTool(request);
+        requireOneConstraint(request);
         this.request = request;
         this.seed = seed;
         this.need = Need.of(request);
@@ -82,6 +83,17 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                                     FailureKind.BAD_REQUEST,
                                     "toolChoice requires a tool that the request does not offer; add it with InferenceRequest.with.")
                             .field("tool_choice"));
+        }
+    }
+
+    private static void requireOneConstraint(InferenceRequest request) {
+        if (request.options().extended().parameters().containsKey("grammar")
+                && !(request.tools().isEmpty() && request.format() instanceof AnswerFormat.Text)) {
+            throw InferenceException.of(
+                    Failure.of(
+                                    FailureKind.BAD_REQUEST,
+                                    "A grammar cannot be combined with tools or a response format; remove one of them.")
+                            .field("grammar"));
         }
     }
 

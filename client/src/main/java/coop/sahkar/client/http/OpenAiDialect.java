@@ -107,7 +107,13 @@ record OpenAiDialect(
         if (!options.stop().isEmpty()) {
             body.put("stop", options.stop());
         }
-        Map<String, Object> optional = new LinkedHashMap<>();
+        Map<String, Object> optional = new LinkedHashMap<>(options.extended().parameters());
+        if (call.request().input() instanceof Input.Prompt) {
+            options.logprobs().ifPresent(top -> optional.put("logprobs", top));
+        } else {
+            optional.put("logprobs", true);
+            options.logprobs().ifPresent(top -> body.put("top_logprobs", top));
+        }
         optional.put("seed", call.seed());
         optional.put("top_k", options.topK());
         optional.put("min_p", options.minP());

@@ -4,6 +4,7 @@ import coop.sahkar.client.Answering;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.Completion.FinishReason;
 import coop.sahkar.client.TextPiece;
+import coop.sahkar.client.TokenLogprob;
 import coop.sahkar.client.ToolCall;
 import coop.sahkar.client.json.Json;
 import coop.sahkar.client.provider.AnswerEvent;
@@ -83,6 +84,7 @@ final class OpenAiResponseParser implements Dialect.Reading {
         emitText(
                 (message.isPresent() ? content(message.get("content")) : choice.get("text").text())
                         + refusal,
+                OpenAiLogprobs.parse(choice.get("logprobs")),
                 events);
         readFinishReason(choice);
     }
@@ -145,11 +147,12 @@ final class OpenAiResponseParser implements Dialect.Reading {
         }
     }
 
-    private static void emitText(String text, List<AnswerEvent> events) {
+    private static void emitText(
+            String text, List<TokenLogprob> logprobs, List<AnswerEvent> events) {
         events.add(
-                text.isEmpty()
+                text.isEmpty() && logprobs.isEmpty()
                         ? new AnswerEvent.Alive()
-                        : new AnswerEvent.Piece(new TextPiece(text, -1, 0)));
+                        : new AnswerEvent.Piece(new TextPiece(text, -1, 0, logprobs)));
     }
 
     /** DeepSeek needs its reasoning sent back with tool results, even if it was empty. */

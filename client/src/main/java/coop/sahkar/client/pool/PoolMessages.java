@@ -26,7 +26,6 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.Prefilled;
-import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.Started;
 import io.grpc.Status;
 import java.time.Duration;
@@ -45,7 +44,7 @@ final class PoolMessages {
         GenerationOptions options = call.request().options();
         GenerateRequest.Builder message =
                 input(call.request(), call.model(), call.delivered())
-                        .setSampling(sampling(options, call.seed()))
+                        .setSampling(PoolSampling.toMessage(options, call.seed()))
                         .setMaxTokens(call.maxTokens())
                         .setPrediction(options.prediction())
                         .setWithoutDrafts(!options.drafts())
@@ -121,22 +120,6 @@ final class PoolMessages {
                     .setParameters(tool.parameters());
         }
         return PoolImages.checkSize(chat.build());
-    }
-
-    private static SamplingMessage sampling(GenerationOptions options, long seed) {
-        return SamplingMessage.newBuilder()
-                .setTemperature(options.temperature())
-                .setTopK(options.topK())
-                .setTopP(options.topP())
-                .setMinP(options.minP())
-                .setTypicalP(options.typicalP())
-                .setRepetitionPenalty(options.repetitionPenalty())
-                .setFrequencyPenalty(options.frequencyPenalty())
-                .setPresencePenalty(options.presencePenalty())
-                .setPenaltyWindow(options.penaltyWindow())
-                .putAllLogitBias(options.logitBias())
-                .setSeed(options.seed().orElse(seed))
-                .build();
     }
 
     static Answering answering(Started started) {

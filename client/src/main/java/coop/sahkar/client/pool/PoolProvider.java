@@ -37,6 +37,8 @@ import java.util.List;
 import java.util.OptionalInt;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -51,18 +53,22 @@ public final class PoolProvider implements Provider {
 
     private static final Duration RPC_TIMEOUT = Duration.ofSeconds(15);
     private static final Set<String> PARAMETERS =
-            Set.of(
-                    "seed",
-                    "top_k",
-                    "min_p",
-                    "typical_p",
-                    "repetition_penalty",
-                    "frequency_penalty",
-                    "presence_penalty",
-                    "penalty_window",
-                    "logit_bias",
-                    "reasoning_effort",
-                    "served_by");
+            Stream.concat(
+                            PoolSampling.EXTENDED_FIELDS.keySet().stream(),
+                            Stream.of(
+                                    "seed",
+                                    "logprobs",
+                                    "top_k",
+                                    "min_p",
+                                    "typical_p",
+                                    "repetition_penalty",
+                                    "frequency_penalty",
+                                    "presence_penalty",
+                                    "penalty_window",
+                                    "logit_bias",
+                                    "reasoning_effort",
+                                    "served_by"))
+                    .collect(Collectors.toUnmodifiableSet());
 
     private static final Set<Feature> FEATURES =
             Set.of(

@@ -142,7 +142,10 @@ final class PoolResponse implements Answer {
     private AnswerEvent onDelta(Delta delta) {
         return new AnswerEvent.Piece(
                 new TextPiece(
-                        output.read(delta.getText()), delta.getPosition(), delta.getTokensCount()));
+                        output.read(delta.getText()),
+                        delta.getPosition(),
+                        delta.getTokensCount(),
+                        PoolSampling.logprobs(delta)));
     }
 
     /** Text held back as a possible start of a tool call is emitted before the end event. */

@@ -251,9 +251,11 @@ public final class Router {
                         || history.failureCount(candidate.pair()) > policy.retries())) {
             return "failed";
         }
+        // Another provider would start a grammar from its root again.
         boolean canContinue =
-                need.features().contains(Feature.PROMPT)
-                        || candidate.offer().features().contains(Feature.CONTINUATION);
+                !need.parameters().contains("grammar")
+                        && (need.features().contains(Feature.PROMPT)
+                                || candidate.offer().features().contains(Feature.CONTINUATION));
         return history.delivered() && !canContinue ? "cannot continue a partial response" : "";
     }
 

@@ -2,6 +2,8 @@ package coop.sahkar.client.routing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.client.ExtendedOptions;
+import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.provider.Allowance;
 import coop.sahkar.client.provider.DataUse;
@@ -45,7 +47,7 @@ class RouterTest {
                         name,
                         List.of(offer),
                         Set.of(),
-                        Set.of("seed"),
+                        Set.of("seed", "grammar"),
                         use,
                         allowance,
                         Patience.DEFAULT));
@@ -295,6 +297,13 @@ class RouterTest {
         assertThat(next()).isEqualTo("give up");
         policy = policy.allowContinuing();
         assertThat(next()).isEqualTo("ask c");
+
+        ExtendedOptions grammar = ExtendedOptions.NONE.grammar("root ::= [a]");
+        need =
+                Need.of(
+                        InferenceRequest.ask("m", "hello")
+                                .with(GenerationOptions.builder().extended(grammar).build()));
+        assertThat(next()).isEqualTo("give up");
     }
 
     @Test

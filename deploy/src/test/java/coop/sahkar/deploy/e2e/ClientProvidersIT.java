@@ -7,10 +7,12 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.AnswerFormat;
 import coop.sahkar.client.Completion;
+import coop.sahkar.client.ExtendedOptions;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.client.TokenLogprob;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.client.Tool;
 import coop.sahkar.client.ToolCall;
@@ -26,10 +28,15 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** The client's providers and the commands that use them, against a running pool. */
 class ClientProvidersIT extends WithPool {
@@ -102,6 +109,110 @@ class ClientProvidersIT extends WithPool {
                             byHttp.toolCalls().stream()
                                     .map(call -> tuple(call.name(), call.arguments()))
                                     .toList());
+        }
+    }
+
+    @Test
+    void logprobsAreTheSameOverGrpcAndHttp() {
+        GenerationOptions options = sampled().temperature(0).logprobs(3).build();
+        for (InferenceRequest request :
+                List.of(
+                        Questions.brief(pool().model(), "What is a worker?"),
+                        Questions.continued(pool().model(), 12))) {
+            Completion completion = pool().client().complete(request.with(options));
+
+            assertThat(
+                            completion.logprobs().stream()
+                                    .map(TokenLogprob::token)
+                                    .collect(Collectors.joining()))
+                    .isNotBlank()
+                    .isEqualTo(completion.text());
+            assertThat(completion.logprobs())
+                    .allSatisfy(token ->
+                            assertThat(token.top())
+                                    .hasSize(3)
+                                    .startsWith(
+                                            new TokenLogprob(
+                                                    token.token(), token.logprob(), List.of())));
+            assertThat(overHttp(request.with(options)).logprobs()).isEqualTo(completion.logprobs());
+            assertThat(pool().client().complete(request).logprobs()).isEmpty();
+        }
+    }
+
+    static Stream<ExtendedOptions> extendedOptions() {
+        ExtendedOptions none = ExtendedOptions.NONE;
+        return Stream.of(
+                none.topNSigma(0.5),
+                none.topA(1),
+                none.dry(100, 2, 0, List.of()).dryWindow(256),
+                none.dry(0.8).xtc(1, 0.0001).minKeep(2),
+                none.dynamicTemperature(4, 50),
+                none.samplers("min_p"),
+                none.grammar("root ::= \"yes\" | \"no\" # a comment"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("extendedOptions")
+    void anExtendedOptionChangesTheTextAsOverHttp(ExtendedOptions extended) {
+        InferenceRequest plain = Questions.continued(pool().model(), 12).with(sampled().build());
+        InferenceRequest request = plain.with(sampled().extended(extended).build());
+
+        assertThat(pool().client().complete(request).text())
+                .isEqualTo(overHttp(request).text())
+                .isNotEqualTo(pool().client().complete(plain).text());
+    }
+
+    @Test
+    void aStopTokenEndsACompletionAfterItsMinimumLength() {
+        int token = 300;
+        GenerationOptions options =
+                sampled()
+                        .temperature(0)
+                        .logitBias(Map.of(token, 100f))
+                        .extended(ExtendedOptions.NONE.stopTokens(token).minTokens(5))
+                        .build();
+
+        Completion completion =
+                pool().client().complete(Questions.continued(pool().model(), 12).with(options));
+
+        assertThat(completion.finishReason()).isEqualTo(Completion.FinishReason.STOP);
+        assertThat(completion.usage().completionTokens()).isEqualTo(6);
+    }
+
+    @Test
+    void anInvalidOptionIsNamed() {
+        InferenceRequest request = Questions.brief(pool().model(), "What is a worker?");
+        ExtendedOptions none = ExtendedOptions.NONE;
+        Map.of(
+                        "top_logprobs must be a number from 0.0 to 20.0",
+                                request.with(sampled().logprobs(21).build()),
+                        "top_a", request.with(sampled().extended(none.topA(Double.NaN)).build()),
+                        "samplers", request.with(sampled().extended(none.samplers("best")).build()),
+                        "unmatched bracket",
+                                request.with(
+                                        sampled().extended(none.grammar("root ::= (")).build()),
+                        "cannot be combined",
+                                request.with(
+                                                sampled()
+                                                        .extended(none.grammar("root ::= [a]"))
+                                                        .build())
+                                        .with(new AnswerFormat.JsonObject()))
+                .forEach((message, invalid) ->
+                        assertThatThrownBy(() -> pool().client().complete(invalid))
+                                .isInstanceOf(InferenceException.InvalidRequest.class)
+                                .hasMessageContaining(message));
+    }
+
+    private static GenerationOptions.Builder sampled() {
+        return GenerationOptions.builder().maxTokens(48).temperature(4).seed(7).drafts(false);
+    }
+
+    private Completion overHttp(InferenceRequest request) {
+        Provider gateway =
+                gateway("gateway", request.options().parameters().toArray(String[]::new));
+        try (InferenceClient http =
+                InferenceClient.builder().time(TestDefaults.TIME).providers(gateway).build()) {
+            return http.complete(request);
         }
     }
 
@@ -229,9 +340,10 @@ class ClientProvidersIT extends WithPool {
                 process.exitValue(), Files.readString(out), Files.readString(err));
     }
 
-    private Provider gateway(String name) {
+    private Provider gateway(String name, String... parameters) {
         return OpenAiProvider.at("http://" + pool().address() + "/v1")
                 .name(name)
+                .takes(parameters)
                 .time(TestDefaults.TIME)
                 .features(Feature.CHAT, Feature.PROMPT, Feature.TOOLS, Feature.JSON_SCHEMA)
                 .build();

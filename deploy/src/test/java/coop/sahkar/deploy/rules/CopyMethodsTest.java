@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.client.ExtendedOptions;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.record.MerkleLog;
@@ -81,6 +82,8 @@ class CopyMethodsTest {
             Map.of(
                     "Cuts",
                     random -> new Cuts(2 + random.number() % 100, 1),
+                    "ExtendedOptions",
+                    random -> ExtendedOptions.NONE.minKeep(random.number()),
                     "ImageSpans",
                     random ->
                             ImageSpans.NONE.append(
