@@ -32,6 +32,12 @@ public final class ApiKeyAuthenticator {
      */
     public static final int MAX_STALENESS_MILLIS = 60_000;
 
+    /** The result for a request without a key, in a pool that requires one. */
+    public static final Result KEY_MISSING =
+            refused(
+                    "This pool serves callers with an API key only; send one as 'Authorization: Bearer %s...'."
+                            .formatted(ApiKeyFormat.PREFIX));
+
     private static final int RETRY_AFTER_MILLIS = 5_000;
 
     private final ReplicatedLog log;
@@ -76,11 +82,7 @@ public final class ApiKeyAuthenticator {
         return access.anonymous()
                 ? new Result.Accepted(
                         Caller.anonymous(network(address), access.tier(AccessPolicy.ANONYMOUS)))
-                : refused(
-                        "This pool serves callers with an API key only; send one as"
-                                + " 'Authorization: Bearer "
-                                + ApiKeyFormat.PREFIX
-                                + "...'.");
+                : KEY_MISSING;
     }
 
     /** Narrows the caller's {@code served_by} list to the accounts that a request names. */

@@ -109,6 +109,29 @@ class MemberIT {
     }
 
     @Test
+    void anUnnamedDeviceNamesItselfAndItsRemovalRevokesOnlyItsSavedKey() {
+        succeed("laptop", "join", link, "--key", newKey("asha"));
+        String code = succeed("laptop", "member", "register").strip();
+        String id = new SigningKey(code).id();
+        assertThat(succeed("asha", "member", "add-device", code))
+                .contains(id)
+                .doesNotContain(id + ":");
+
+        String editorKey = newKey("asha");
+        assertThat(succeed("laptop", "member", "--key", editorKey)).contains(id + ": Command line");
+        succeed("asha", "member", "remove-device", id);
+
+        for (String command : List.of("member", "vote", "usage")) {
+            assertThat(fail("laptop", command)).as(command).contains("This API key was revoked");
+        }
+        assertThat(succeed("asha", "member", "--key", editorKey)).contains("asha has a vote");
+    }
+
+    private String newKey(String person) {
+        return account(person).http().post("/v1/account/keys", Map.of()).path("key").asString();
+    }
+
+    @Test
     void aSecondDeviceVotesOnlyWhileItIsApproved() {
         succeed("laptop", "join", link, "--key", account("asha").key());
         String id =
@@ -212,7 +235,7 @@ class MemberIT {
             succeed("chen", "vote", "yes", id); // so this device is never the least recently used
         }
         assertThat(succeed("new7", "vote", "no", id)).contains("1 against");
-        assertThat(fail("new0", "vote", "no", id)).as("it is signed out").contains("API key");
+        assertThat(fail("new0", "vote", "no", id)).contains("This API key was revoked");
 
         String next = succeed("chen", "member", "recovery-code");
         assertThat(fail("late", "join", link, "--recovery-code", code)).contains("was replaced");

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.access;
 
 import com.linecorp.armeria.common.HttpMethod;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator.Result;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -45,7 +46,10 @@ public record Operation(
     /** Checks the API key, the role, the visibility and the feature level, in that order. */
     public Optional<Denial> check(Requester requester, AccountService accounts) {
         return checkPermission(requester, accounts)
-                .or(() -> visitors.refuses(requester) ? Optional.of(hidden()) : Optional.empty())
+                .or(() ->
+                        visitors.refuses(requester)
+                                ? Optional.of(hidden(requester))
+                                : Optional.empty())
                 .or(() -> checkFeatureLevel(accounts));
     }
 
@@ -55,7 +59,7 @@ public record Operation(
         }
         if (permission == Permission.MONITORING) {
             return requester.poolHasPublicName() && requester.lacksValidKey()
-                    ? Optional.of(hidden())
+                    ? Optional.of(hidden(requester))
                     : Optional.empty();
         }
         return switch (requester.authentication()) {
@@ -68,7 +72,13 @@ public record Operation(
         };
     }
 
-    private Denial hidden() {
+    /** A caller whose key is revoked or unknown is told that, and not to send a key. */
+    private Denial hidden(Requester requester) {
+        if (requester.lacksValidKey()
+                && requester.authentication() instanceof Result.Refused refused
+                && !refused.equals(ApiKeyAuthenticator.KEY_MISSING)) {
+            return new Denial.Unauthenticated(refused.problem());
+        }
         return new Denial.Unauthenticated(Problem.of(Problem.Kind.UNAUTHORIZED, hiddenMessage));
     }
 

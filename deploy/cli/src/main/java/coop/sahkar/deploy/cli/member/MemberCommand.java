@@ -128,7 +128,7 @@ public final class MemberCommand extends Subcommand {
                     ExitCode.USAGE, "--recovery-code belongs to 'sahkar member recover'.");
         }
         switch (action) {
-            case SHOW -> show();
+            case SHOW -> nameAndShow();
             case LIST -> list();
             case REGISTER -> register();
             case LINK -> link();
@@ -174,6 +174,15 @@ public final class MemberCommand extends Subcommand {
                     "That is not a whole device code; copy it again from the new device.",
                     e);
         }
+    }
+
+    /** Only the saved API key is this device's own; one from --key may be another program's. */
+    private void nameAndShow() {
+        String saved = member.pool().keyOrSaved("");
+        if (!saved.isEmpty()) {
+            new DeviceEnrolment(member.http().withKey(saved), keyFile(), this::note).nameDevice();
+        }
+        show();
     }
 
     private void show() {
@@ -265,7 +274,7 @@ public final class MemberCommand extends Subcommand {
         Standing standing = Standing.fetch(member.http());
         DeviceKey key = DeviceKey.loadOrCreate(keyFile());
         if (standing.has(key)) {
-            show();
+            nameAndShow();
         } else if (standing.devices().isEmpty()) {
             sendKey(key, false);
         } else {
