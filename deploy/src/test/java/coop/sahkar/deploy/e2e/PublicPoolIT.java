@@ -122,7 +122,7 @@ class PublicPoolIT {
                     .containsExactly(name);
             assertThat(onServer("coordinator status")).contains("leads");
             assertThat(onServer("doctor"))
-                    .contains("https://" + name + " does not respond", "Friends can reach")
+                    .contains("https://" + name + " does not respond", "only from the same network")
                     .doesNotContain("does not answer");
         }
     }

@@ -273,7 +273,7 @@ public final class Gateway implements AutoCloseable {
                         runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility);
         mountApi(builder, pool, dispatcher, metrics, visibility);
         mount(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
-        InternetContact contact = new InternetContact(pool.time());
+        InternetContact contact = new InternetContact(pool.time(), options.tunnel() != null);
         mount(builder, "/health/reachability", (_, _) -> contact.describe());
         builder.decorator(contact::serve);
         mountPool(builder, new PoolRoutes(poolMonitor));

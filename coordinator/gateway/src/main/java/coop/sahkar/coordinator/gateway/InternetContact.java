@@ -8,38 +8,50 @@ import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.time.Time;
+import io.netty.channel.Channel;
+import io.netty.util.AttributeKey;
 import java.net.InetAddress;
-import java.util.concurrent.TimeUnit;
+import java.util.OptionalLong;
+import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Remembers that a request came from the internet, which a pool cannot test from within its own
- * network.
+ * Remembers when a connection last came from the internet, which a pool cannot test from within its
+ * own network. Later requests on it do not count: it may outlive the router's forwarding rule.
  */
 final class InternetContact {
-    private static final long VALID_NANOS = TimeUnit.DAYS.toNanos(1);
+    private static final AttributeKey<Boolean> SEEN =
+            AttributeKey.valueOf(InternetContact.class, "SEEN");
 
     private final Time time;
-    private volatile long validUntilNanos;
+    private final boolean hasTunnel;
+    private volatile OptionalLong lastMillis = OptionalLong.empty();
 
-    InternetContact(Time time) {
+    InternetContact(Time time, boolean hasTunnel) {
         this.time = time;
-        this.validUntilNanos = time.nanoTime() - 1;
+        this.hasTunnel = hasTunnel;
     }
 
     HttpResponse serve(HttpService delegate, ServiceRequestContext context, HttpRequest request)
             throws Exception {
-        InetAddress caller = ClientAddresses.of(context);
-        if (ClientAddresses.tunnelSource(context).isPresent()
-                || (AddressScope.of(caller) == AddressScope.INTERNET
-                        && !caller.equals(context.localAddress().getAddress()))) {
-            validUntilNanos = time.nanoTime() + VALID_NANOS;
+        Channel channel = context.log().partial().channel();
+        if (channel != null && !channel.hasAttr(SEEN) && isFromInternet(context)) {
+            channel.attr(SEEN).set(true);
+            lastMillis = OptionalLong.of(time.unixMillis()); // which advances while a PC sleeps
         }
         return delegate.serve(context, request);
     }
 
+    private static boolean isFromInternet(ServiceRequestContext context) {
+        InetAddress caller = ClientAddresses.of(context);
+        return ClientAddresses.tunnelSource(context).isPresent()
+                || (AddressScope.of(caller) == AddressScope.INTERNET
+                        && !caller.equals(context.localAddress().getAddress()));
+    }
+
     HttpResponse describe() {
-        return Json.response(
-                200,
-                Json.object().put("reached_from_internet", time.nanoTime() - validUntilNanos < 0));
+        ObjectNode body = Json.object().put("tunnel", hasTunnel);
+        lastMillis.ifPresent(last ->
+                body.put("seconds_since_contact", Math.max(0, time.unixMillis() - last) / 1_000));
+        return Json.response(200, body);
     }
 }

@@ -40,6 +40,7 @@ class DiagnosisTest {
     private long freeBytes = 100 * GIB;
     private Instant certificateExpiry = NOW.plus(Duration.ofDays(20));
     private Optional<Instant> backup = Optional.of(NOW.minus(Duration.ofHours(20)));
+    private String certificateFolder = "/data/worker/tls";
     private boolean refused;
     private String connectionError = "";
     private Map<String, Optional<PoolStatus>> others = Map.of();
@@ -253,14 +254,20 @@ class DiagnosisTest {
     void workers() {
         change("there", worker -> worker.setAttachments(7));
         assertFirst(Urgency.SOON, "Worker there keeps reconnecting: 7 times");
+        change("there", worker -> worker.getHelloBuilder().setName("attic"));
+        assertFirst(Urgency.SOON, "Worker attic keeps reconnecting");
         change("there", worker -> worker.setAttachments(1));
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_UNREACHABLE));
         assertFirst(Urgency.SOON, "Other machines cannot reach this machine's worker at here:7400");
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_RELAYED));
+        assertThat(findings()).as("it holds the whole model").isEmpty();
+        change("here", worker -> worker.addAllShards(worker("here", 0, 2).getShardsList()));
         assertFirst(Urgency.LATER, "every token goes through a relay");
         change("here", worker -> worker.getHelloBuilder().setEndpoint("127.0.0.1:40112"));
         assertFirst(Urgency.LATER, "listens at 127.0.0.1:40112, which other machines cannot reach");
         assertThat(findings().getFirst().remedy()).contains("--listen ADDRESS");
+        certificateFolder = "/data/coordinator/tls";
+        assertThat(findings()).as("the relay is on this machine").isEmpty();
         change("here", worker -> worker.setReach(ReachState.REACH_STATE_DIRECT));
         change("here", worker -> worker.getHelloBuilder().setMemoryBytes(900 * GIB));
         assertFirst(Urgency.SOON, "offers 900.0 GiB of memory, but the machine has 8.0 GiB");
@@ -359,7 +366,7 @@ class DiagnosisTest {
 
     private HealthSnapshot.Certificate certificate() {
         return new HealthSnapshot.Certificate(
-                "worker/here of forest", Path.of("/data/worker/tls"), certificateExpiry);
+                "worker/here of forest", Path.of(certificateFolder), certificateExpiry);
     }
 
     private void change(String id, Consumer<WorkerStatus.Builder> edit) {

@@ -1309,7 +1309,7 @@ export const TEXTS = {
   ],
   finding_worker_problem: ["", "इस मशीन के वर्कर ने यह समस्या बताई है: {reason}"],
   remedy_worker_problem: ["", "ब्योरे के लिए उसके डेटा फ़ोल्डर में logs/worker.log देखें"],
-  finding_worker_restless: ["", "वर्कर {worker} बार-बार आता-जाता है: पिछले घंटे में वह {times} बार आया।"],
+  finding_worker_restless: ["", "वर्कर {machine} बार-बार आता-जाता है: पिछले घंटे में वह {times} बार आया।"],
   remedy_worker_restless: ["", "उसके डेटा फ़ोल्डर में logs/worker.log देखें, और उसका नेटवर्क भी"],
   finding_worker_relayed: [
     "",

@@ -188,7 +188,7 @@ public final class Diagnosis {
                     FindingType.BLOCKS_AT_ONE_WORKER,
                     Map.of("blocks", blocks.spans(), "model", blocks.modelName()));
         }
-        pool.getWorkersList().forEach(this::checkWorker);
+        pool.getWorkersList().forEach(worker -> checkWorker(worker, models));
     }
 
     private static Finding unservedFinding(ModelCoverage model, Layers blocks, boolean outage) {
@@ -378,52 +378,64 @@ public final class Diagnosis {
      * are missing, since it may be the cause.
      */
     private void checkExcluded(WorkerStatus worker, boolean layersMissing) {
-        String id = worker.getHello().getWorkerId();
-        boolean local = id.equals(snapshot.workerId());
+        boolean local = worker.getHello().getWorkerId().equals(snapshot.workerId());
         if (!worker.getChecks().getDispute().isEmpty()) {
             add(
                     Urgency.NOW,
                     FindingType.WORKER_DISPUTED,
-                    Map.of(
-                            "worker",
-                            id,
-                            "machine",
-                            Outages.name(worker),
-                            "reason",
-                            worker.getChecks().getDispute()));
+                    about(worker, "reason", worker.getChecks().getDispute()));
         }
         if (worker.getQuarantined() && (worker.getPresent() || local || layersMissing)) {
             add(
                     layersMissing ? Urgency.NOW : Urgency.SOON,
                     FindingType.WORKER_QUARANTINED,
-                    Map.of(
-                            "worker",
-                            id,
-                            "machine",
-                            Outages.name(worker),
-                            "reason",
-                            StatusReport.quarantine(worker)));
+                    about(worker, "reason", StatusReport.quarantine(worker)));
         } else if (!worker.getExcluded().isEmpty() && (local || layersMissing)) {
             add(
                     layersMissing ? Urgency.NOW : Urgency.SOON,
                     local ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,
-                    Map.of(
-                            "worker",
-                            id,
-                            "machine",
-                            Outages.name(worker),
-                            "reason",
-                            stripPeriod(worker.getExcluded())));
+                    about(worker, "reason", stripPeriod(worker.getExcluded())));
         }
     }
 
-    private void checkWorker(WorkerStatus worker) {
+    /** A finding's values: the worker's id for commands, its name for people, and one more. */
+    private static Map<String, Object> about(WorkerStatus worker, String key, Object value) {
+        return Map.of(
+                "worker",
+                worker.getHello().getWorkerId(),
+                "machine",
+                Outages.name(worker),
+                key,
+                value);
+    }
+
+    /** Such a worker talks only to the coordinator, so the coordinator's relay is no detour. */
+    private static boolean holdsOnlyWholeModels(
+            WorkerStatus worker, Map<String, ModelCoverage> models) {
+        return worker.getShardsCount() > 0
+                && worker.getShardsList().stream()
+                        .allMatch(shard -> {
+                            ModelCoverage model = models.get(shard.getModelId());
+                            return model != null
+                                    && shard.getSpan().getFirst() == 0
+                                    && shard.getSpan().getEnd() == model.getBlockCount();
+                        });
+    }
+
+    /** The relay is then on this machine, as in a home pool. */
+    private boolean runsTheOnlyCoordinator() {
+        return snapshot.coordinators().size() == 1
+                && snapshot.certificates().stream()
+                        .anyMatch(certificate -> certificate.folder().endsWith("coordinator/tls"));
+    }
+
+    private void checkWorker(WorkerStatus worker, Map<String, ModelCoverage> models) {
         String id = worker.getHello().getWorkerId();
         if (worker.getAttachments() >= FLAPPING_CONNECTS) {
             add(
                     Urgency.SOON,
                     FindingType.WORKER_RESTLESS,
-                    Map.of("worker", id, "times", worker.getAttachments()));
+                    about(worker, "times", worker.getAttachments()));
         }
         if (worker.getDropsLargePackets() && worker.getPresent()) {
             add(
@@ -439,7 +451,9 @@ public final class Diagnosis {
         if (worker.getReach() == ReachState.REACH_STATE_UNREACHABLE) {
             add(Urgency.SOON, FindingType.WORKER_UNREACHABLE, address);
         } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED
-                && !LinkKinds.areAllDirect(worker)) {
+                && !LinkKinds.areAllDirect(worker)
+                && !holdsOnlyWholeModels(worker, models)
+                && !runsTheOnlyCoordinator()) {
             boolean loopback = Endpoint.isLoopbackLiteral(endpoint);
             add(
                     Urgency.LATER,

@@ -77,7 +77,7 @@ public enum FindingType {
             "This machine's worker reports: {reason}",
             "see logs/worker.log in its data folder for details"),
     WORKER_RESTLESS(
-            "Worker {worker} keeps reconnecting: {times} times in the last hour",
+            "Worker {machine} keeps reconnecting: {times} times in the last hour",
             "check logs/worker.log in its data folder, and its network"),
     WORKER_DROPS_PACKETS(
             Scope.POOL,

@@ -23,6 +23,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.MissingNode;
 
 /**
  * Checks a pool's public name as a visitor would use it: DNS, port, certificate, and the addresses
@@ -97,32 +98,25 @@ final class PublicAddressCheck {
         tryGet(name, target, "/health/certificate").ifPresent(p -> checkCertificate(name, p));
         checkGateways(name, gateways, !reached.isEmpty());
         if (onServer) {
-            notes.add(verdict(name));
+            checkReachability(name, !reached.isEmpty());
         }
     }
 
-    /**
-     * Says whether friends can reach the pool, for which only a request from the internet is proof.
-     */
-    private String verdict(PublicAddress name) {
-        if (findings.stream()
-                .anyMatch(finding -> finding.type() == FindingType.PUBLIC_NAME_PRIVATE)) {
-            return "Friends can reach this pool only from the same network or VPN. For others, forward a port or start a tunnel, and pass its address to --public; docs/home.md has the steps.";
+    private void checkReachability(PublicAddress name, boolean responds) {
+        ReachabilityVerdict verdict =
+                ReachabilityVerdict.of(
+                        name.url(),
+                        findings.stream()
+                                .anyMatch(finding ->
+                                        finding.type() == FindingType.PUBLIC_NAME_PRIVATE),
+                        responds,
+                        tryGet(name, known, "/health/reachability")
+                                .map(HttpsProbe::body)
+                                .orElse(MissingNode.getInstance()));
+        if (verdict.confirmed()) {
+            findings.removeIf(finding -> finding.type() == FindingType.PUBLIC_PORT_UNREACHABLE);
         }
-        if (tryGet(name, known, "/health/reachability")
-                .filter(probe -> probe.body().path("reached_from_internet").asBoolean(false))
-                .isEmpty()) {
-            return "Not checked: whether friends can reach this pool, since no request has come from the internet. From another network, open %s/health; if that fails, check the forwarded port or the tunnel (docs/home.md)."
-                    .formatted(name.url());
-        }
-        // Many routers have no way from inside to their own public address.
-        boolean failedFromHere =
-                findings.removeIf(finding -> finding.type() == FindingType.PUBLIC_PORT_UNREACHABLE);
-        return "Friends can reach this pool: a request came from the internet within the last day."
-                + (failedFromHere
-                        ? " This machine cannot reach %s, as is usual behind the same router."
-                                .formatted(name.url())
-                        : "");
+        notes.add(verdict.text());
     }
 
     /** Checks that the certificate of a pool without a public name has the names in use. */
