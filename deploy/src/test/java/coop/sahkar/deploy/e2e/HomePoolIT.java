@@ -99,6 +99,10 @@ class HomePoolIT {
         Node home = desktop.sahkar("home", "--public", TestInternet.FIRST_PUBLIC_ADDRESS);
         awaitOutput(home, "Serving");
         assertThat(desktop.succeed("models")).contains("sahkar-tiny");
+        killWorker(home);
+        awaitOutput(home, "worker failed with exit code 137, and restarts in 10 s");
+        await().untilAsserted(() ->
+                assertThat(home.output()).containsSubsequence("restarts in", "Serving"));
         assertThat(desktop.succeed("doctor", "--no-speed-report"))
                 .contains("Not checked: whether friends can reach");
         assertThat(friend.run("curl", "-sk", PublicPool.URL + "/v1/models"))
@@ -126,7 +130,8 @@ class HomePoolIT {
         Machine server = internet.addServer("tunnel", "tunnel.test", 40123);
         internet.configure("tunnel", "iptables -A INPUT -p tcp --dport 7000 -j ACCEPT");
         Machine founder = internet.addHome("asha");
-        awaitOutput(tunnel(server, "server", "40123"), "listening");
+        Node publicEnd = tunnel(server, "server", "40123");
+        awaitOutput(publicEnd, "listening");
         tunnel(founder, "client", TestInternet.FIRST_PUBLIC_ADDRESS, "7314");
 
         Node home =
@@ -168,6 +173,12 @@ class HomePoolIT {
                                 founder.start("curl", "-sk", "https://127.0.0.1:7314/health")))
                 .as("the PROXY header is required")
                 .isNotZero();
+
+        stop(publicEnd);
+        Node doctor = founder.sahkar("doctor", "--no-speed-report");
+        var _ = TestInternet.awaitExit(doctor);
+        assertThat(doctor.output())
+                .contains("does not respond", "Friends cannot reach", "Start the tunnel");
     }
 
     @Test
@@ -196,6 +207,20 @@ class HomePoolIT {
 
         internet.configure("bela", "ip link set eth0 mtu 1280");
         awaitOutput(worker, "no longer drops large packets");
+    }
+
+    private static void killWorker(Node home) {
+        ProcessHandle.of(home.pid())
+                .orElseThrow()
+                .descendants()
+                .filter(child ->
+                        child.info()
+                                .commandLine()
+                                .orElse("")
+                                .contains(" worker --exit-with-parent"))
+                .findFirst()
+                .orElseThrow()
+                .destroyForcibly();
     }
 
     private static void awaitDirectLinks(Machine founder) {

@@ -21,12 +21,20 @@ final class ChildCommand implements AutoCloseable {
      *
      * @param output where its stdout goes
      */
-    ChildCommand(List<String> arguments, Redirect output) throws IOException {
+    ChildCommand(
+            List<String> command,
+            List<String> commonOptions,
+            List<String> arguments,
+            Redirect output)
+            throws IOException {
         process =
                 new ProcessBuilder(
-                                Stream.concat(
-                                                Stream.of(SahkarHome.launcher().toString()),
-                                                arguments.stream())
+                                Stream.of(
+                                                List.of(SahkarHome.launcher().toString()),
+                                                command,
+                                                commonOptions,
+                                                arguments)
+                                        .flatMap(List::stream)
                                         .toList())
                         .redirectError(Redirect.INHERIT)
                         .redirectOutput(output)

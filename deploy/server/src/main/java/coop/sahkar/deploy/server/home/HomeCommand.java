@@ -29,7 +29,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -132,8 +131,8 @@ public final class HomeCommand extends Subcommand {
         try (ResourceScope lifetime = new ResourceScope()) {
             // The coordinator stops first, so that the worker does not wait for others to take
             // over.
-            List<ChildCommand> children = new CopyOnWriteArrayList<>();
-            lifetime.add(() -> children.reversed().forEach(ChildCommand::close));
+            HomeWorker worker =
+                    lifetime.add(new HomeWorker(commonOptions(), limitOptions(), this::print));
             HomePool pool =
                     lifetime.add(new HomePool(settings, founder, commonOptions(), this::print));
             if (!settings.closed()) {
@@ -145,14 +144,19 @@ public final class HomeCommand extends Subcommand {
             }
             pool.start();
             pool.printBanner(founder.signUp(accountName()));
-            if (!noWorker) {
-                children.add(child(List.of("worker", "--exit-with-parent"), limitOptions()));
-            }
             if (!model.isEmpty()) {
-                children.add(child(List.of("publish"), List.of("--", model)));
+                lifetime.add(
+                        new ChildCommand(
+                                List.of("publish"),
+                                commonOptions(),
+                                List.of("--", model),
+                                Redirect.INHERIT));
             }
             while (!ResourceScope.isJvmShuttingDown()) {
                 pool.tick();
+                if (!noWorker) {
+                    worker.tick(Time.system().monotonicMillis());
+                }
                 Time.system().sleep(TICK_MILLIS, TimeUnit.MILLISECONDS);
             }
         }
@@ -293,12 +297,6 @@ public final class HomeCommand extends Subcommand {
         return account != null
                 ? account.strip()
                 : user.matches(Account.NAME_REGEX) ? user : "founder";
-    }
-
-    private ChildCommand child(List<String> command, List<String> options) throws IOException {
-        return new ChildCommand(
-                Stream.of(command, commonOptions(), options).flatMap(List::stream).toList(),
-                Redirect.INHERIT);
     }
 
     private List<String> commonOptions() {

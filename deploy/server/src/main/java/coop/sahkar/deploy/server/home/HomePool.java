@@ -13,7 +13,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -75,12 +74,9 @@ final class HomePool implements AutoCloseable {
         stopCoordinator();
         ChildCommand started =
                 new ChildCommand(
-                        Stream.of(
-                                        List.of("coordinator", "--exit-with-parent"),
-                                        options,
-                                        commonOptions)
-                                .flatMap(List::stream)
-                                .toList(),
+                        List.of("coordinator", "--exit-with-parent"),
+                        commonOptions,
+                        options,
                         Redirect.PIPE);
         coordinator = started;
         if (!started.awaitOutput()) {
