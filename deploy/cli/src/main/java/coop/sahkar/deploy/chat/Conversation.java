@@ -9,6 +9,7 @@ import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
 import java.io.IOException;
+import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -58,6 +59,17 @@ public final class Conversation {
             throw new IllegalArgumentException(
                     "Cannot send %s: %s.".formatted(file, unsuitable.getMessage()));
         }
+    }
+
+    /**
+     * Sends a user message, and prints the reply on {@code out} and the reasoning on {@code err}.
+     */
+    public Completion askAndPrint(String text, PrintWriter out, PrintWriter err) {
+        Completion completion =
+                ask(text, part -> out.append(part).flush(), part -> err.append(part).flush());
+        out.println();
+        out.flush();
+        return completion;
     }
 
     /**

@@ -15,7 +15,6 @@ import coop.sahkar.deploy.cli.support.StdinPrompt;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import java.io.IOException;
-import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -103,20 +102,7 @@ public final class ChatCommand extends Subcommand {
     }
 
     private int printCompletion(Conversation conversation, String message) {
-        PrintWriter out = out();
-        Completion completion =
-                conversation.ask(
-                        message,
-                        text -> {
-                            out.print(text);
-                            out.flush();
-                        },
-                        reasoning -> {
-                            err().print(reasoning);
-                            err().flush();
-                        });
-        out.println();
-        out.flush();
+        Completion completion = conversation.askAndPrint(message, out(), err());
         if (stats) {
             note(CompletionStats.format(completion));
         }

@@ -21,7 +21,6 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import java.io.IOException;
-import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -196,20 +195,7 @@ public final class DemoCommand extends Subcommand {
     }
 
     private int printCompletion(Conversation conversation, String promptText) {
-        PrintWriter out = out();
-        conversation.ask(
-                promptText,
-                text -> {
-                    out.print(text);
-                    out.flush();
-                },
-                reasoning -> {
-                    err().print(reasoning);
-                    err().flush();
-                });
-        out.println();
-        out.flush();
-        conversation.lastCompletion().map(CompletionStats::format).ifPresent(this::note);
+        note(CompletionStats.format(conversation.askAndPrint(promptText, out(), err())));
         return ExitCode.OK;
     }
 
