@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.deploy.cli.support.MachineName;
 import coop.sahkar.deploy.e2e.Homes.Nat;
 import coop.sahkar.deploy.packaging.DonorJarsIT;
 import coop.sahkar.deploy.server.demo.Distribution;
@@ -97,7 +98,7 @@ class InstallerIT {
                     .contains(
                             "switched these downloads off",
                             "Workers use the bundled llama.cpp",
-                            "Joined 'forest' as ");
+                            "Joined 'forest' as " + MachineName.byDefault(null));
             Path installed = scratch.resolve("donor/.local/lib/sahkar/current");
             assertThat(installed.resolve("runtime/bin/java")).isExecutable();
             assertThat(downloadedBytes(installed)).isLessThan(MAX_DOWNLOAD_BYTES);
