@@ -696,7 +696,7 @@ public final class StageCore {
     }
 
     private void onCredit(StageSession session, Credit credit) {
-        session.downstreamState().window().onCredit(credit.position(), credit.windowBytes());
+        session.downstreamState().onCredit(credit.position(), credit.windowBytes());
         recompute(session, replay.continueResend(session, nanoClock.getAsLong()));
     }
 

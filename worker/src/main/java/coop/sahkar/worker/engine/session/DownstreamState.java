@@ -25,7 +25,7 @@ public final class DownstreamState {
 
     private final CreditWindow window = new CreditWindow();
 
-    /** The position of the downstream stage's latest request on this route. */
+    /** The position of the downstream stage's latest request, until its rows arrive. */
     private int requested = UNKNOWN;
 
     private boolean sentSinceRequest;
@@ -59,6 +59,17 @@ public final class DownstreamState {
     /** True if rows have been sent in reply to an earlier request for the same position. */
     public boolean hasAnswered(int position) {
         return position == requested && sentSinceRequest;
+    }
+
+    /**
+     * Records credit. If it covers requested rows, they have arrived, so another request for them
+     * is no repetition: the stage has rolled back, as a recurrent one does.
+     */
+    public void onCredit(int position, long windowBytes) {
+        window.onCredit(position, windowBytes);
+        if (sentSinceRequest && position > requested) {
+            requested = UNKNOWN;
+        }
     }
 
     /** Records a frame that is sent downstream. */
