@@ -108,6 +108,7 @@
         <anthropic-java.version>3.12.0</anthropic-java.version>
         <langchain4j.version>1.19.0</langchain4j.version>
         <snakeyaml.version>2.7</snakeyaml.version>
+        <testcontainers.version>2.0.5</testcontainers.version>
         <json-schema-validator.version>3.0.9</json-schema-validator.version>
         <errorprone.version>2.52.0</errorprone.version>
         <nullaway.version>0.14.3</nullaway.version>
@@ -459,6 +460,11 @@
                 <groupId>org.yaml</groupId>
                 <artifactId>snakeyaml</artifactId>
                 <version>${snakeyaml.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>org.testcontainers</groupId>
+                <artifactId>testcontainers</artifactId>
+                <version>${testcontainers.version}</version>
             </dependency>
             <dependency>
                 <groupId>com.microsoft.playwright</groupId>
