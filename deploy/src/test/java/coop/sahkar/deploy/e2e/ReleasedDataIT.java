@@ -30,6 +30,7 @@ import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
@@ -59,6 +60,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * <p>Real processes run on the machine's clock, so only facts that hold on any date are asserted on
  * them. The coordinators that run in this JVM have a clock that starts at {@link #LATER}.
  */
+@SystemStage
 class ReleasedDataIT {
     private static final String MODEL_NAME = "sahkar-tiny-q8_0";
     private static final String MODEL =
@@ -557,6 +559,33 @@ class ReleasedDataIT {
 
         assertThat(PoolBackup.read(Files.readAllBytes(again)).governance().record().sealedSize())
                 .isEqualTo(size);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "aceacb33, 99, 20, 8ed2fecebd2942a0de4948b0753db617c993e2277c41bc4e6cc4f1897400e344",
+        "1cac1d01, 111, 13, 456f4b04f9ba49a221450b068e01423bc5682d076b94870b57a1371c1af63f9a",
+        "05dcc733, 122, 12, c299f5c577df176a46a36218104c1d378af5615ad21e6d458164c227d4b00382"
+    })
+    void aReleasesDataFolderAndBackupKeepTheirState(
+            String release, String requestsPerMinute, int size, String root) throws IOException {
+        Path fixture = Path.of("src/test/resources/released", release).toAbsolutePath();
+        PoolState backup = PoolBackup.read(Files.readAllBytes(fixture.resolve("backup")));
+        Folders.copy(fixture.resolve("data/coordinator"), data().resolve("coordinator"));
+
+        withLog((address, log) -> {
+            await().until(() -> log.state().cluster().level() == FeatureLevel.SUPPORTED);
+            assertRows(
+                    runAsOperator(address, "ledger"), List.of("asha 0.001956", "chitra -0.001956"));
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+            for (PoolState state : List.of(backup, log.state())) {
+                assertThat(state.settings().all())
+                        .containsEntry("tiers.member.requests_per_minute", requestsPerMinute);
+                assertThat(state.models()).containsOnlyKeys(MODEL);
+                assertThat(HexFormat.of().formatHex(state.governance().record().rootHash(size)))
+                        .isEqualTo(root);
+            }
+        });
     }
 
     private void copyCoordinator(Fixture fixture) throws IOException {
