@@ -53,6 +53,11 @@ class ArchitecturesIT {
     /** Long enough to be cached as a shared prefix, and many sliding windows long. */
     private static final int PROMPT = 140;
 
+    /** The template marks no message boundaries, so the first checkpoint is at position 512. */
+    private static final int PAST_CHECKPOINT = 520;
+
+    private static final String AT_CHECKPOINTS = "at checkpoints";
+
     private static final int SHORT = 32;
     private static final int LONG = 300;
 
@@ -122,7 +127,16 @@ class ArchitecturesIT {
             assertFeature("chain", row.get(0), () -> chains(chat));
             assertFeature("drafts", row.get(2), () -> drafts(chat));
             assertFeature("next turn", row.get(3), () -> cachesATurn(chat));
-            assertFeature("shared prefix", row.get(4), () -> sharesAPrefix(chat));
+            if (row.get(4).equals(AT_CHECKPOINTS)) {
+                assertFeature(
+                        "prefix without a checkpoint", "no", () -> sharesAPrefix(chat, PROMPT));
+                assertFeature(
+                        "prefix with a checkpoint",
+                        "yes",
+                        () -> sharesAPrefix(chat, PAST_CHECKPOINT));
+            } else {
+                assertFeature("shared prefix", row.get(4), () -> sharesAPrefix(chat, PROMPT));
+            }
             assertFeature("repair", row.get(1), () -> repairs(chat));
         } finally {
             pool().withdraw(pool().model());
@@ -189,8 +203,22 @@ class ArchitecturesIT {
     private static Path writeModel(Architecture architecture) throws IOException {
         Path file = scratch.resolve(architecture.id() + ".gguf");
         RandomModel small = RandomModel.small(architecture, TensorType.F16, 1);
-        small.withBlocks(Math.max(small.blocks(), STAGES * architecture.grain()))
-                .withExperts(small.experts(), small.experts())
+        int context = small.context() * (row(architecture).contains(AT_CHECKPOINTS) ? 2 : 1);
+        new RandomModel(
+                        architecture,
+                        Math.max(small.blocks(), STAGES * architecture.grain()),
+                        small.width(),
+                        small.heads(),
+                        small.kvHeads(),
+                        small.headLength(),
+                        small.feedForward(),
+                        small.vocabulary(),
+                        context,
+                        small.experts(),
+                        small.experts(),
+                        small.type(),
+                        small.tied(),
+                        small.seed())
                 .write(file, ProgressListener.NONE);
         return file;
     }
@@ -204,13 +232,13 @@ class ArchitecturesIT {
         return architecture == Architecture.GEMMA4 ? 0.4 : 0.05;
     }
 
-    /** Returns the yes/no cells of the architecture's table row. */
+    /** Returns the feature cells of the architecture's table row. */
     private static List<String> row(Architecture architecture) throws IOException {
         return Files.readAllLines(Path.of("..", "docs", "models.md")).stream()
                 .filter(line ->
                         line.startsWith("|") && line.contains("`" + architecture.id() + "`"))
-                .flatMap(line -> Arrays.stream(line.split(" ")))
-                .filter(List.of("yes", "no")::contains)
+                .flatMap(line -> Arrays.stream(line.split(" *\\| *")))
+                .filter(List.of("yes", "no", AT_CHECKPOINTS)::contains)
                 .toList();
     }
 
@@ -246,8 +274,8 @@ class ArchitecturesIT {
         return chat.send(chat.request(SHORT, question, answer, "AND")).cached > PROMPT;
     }
 
-    private boolean sharesAPrefix(LetterChat chat) throws Exception {
-        String prefix = letters(random, PROMPT);
+    private boolean sharesAPrefix(LetterChat chat, int length) throws Exception {
+        String prefix = letters(random, length);
         chat.send(chat.request(SHORT, prefix + "ONE"));
         return chat.send(chat.request(SHORT, prefix + "TWO")).cached > PROMPT;
     }
