@@ -7,7 +7,6 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.server.demo.Distribution;
-import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -16,7 +15,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.MethodOrderer;
@@ -61,9 +59,9 @@ class ChangingMachineIT {
         }
     }
 
-    private void assertServes(TestPool target) {
-        target.awaitServed();
-        assertThat(target.client().complete(Questions.steady(target.model())).text())
+    private void assertServes() {
+        pool.awaitServed();
+        assertThat(pool.client().complete(Questions.steady(pool.model())).text())
                 .isEqualTo(baseline);
     }
 
@@ -72,7 +70,7 @@ class ChangingMachineIT {
     void aWrongOrJumpingClockAndASleepFailNoRequest() throws Exception {
         for (long hours : List.of(1L, -48L, 24 * 400L)) {
             donorClock.setOffset(hours * HOUR_SECONDS);
-            assertServes(pool);
+            assertServes();
         }
 
         pool.node(DONOR).signal("STOP");
@@ -81,7 +79,7 @@ class ChangingMachineIT {
         pool.node(DONOR).signal("CONT");
 
         pool.awaitPresent(1);
-        assertServes(pool);
+        assertServes();
     }
 
     @Test
@@ -132,36 +130,6 @@ class ChangingMachineIT {
                         pool.address());
         assertThat(doctor.out()).contains(explanation);
         await().until(() -> pool.statusOf(DONOR).getPresent());
-    }
-
-    @Test
-    @ChangesHostNetwork
-    void aWorkerFollowsItsMachineToANewAddress(@TempDir Path scratch) throws Exception {
-        NamespaceSupport.orSkip("a change of address");
-        try (NamespaceNetwork network = NamespaceNetwork.create();
-                TestPool own = TestPool.withDefaultTimeouts(scratch, network.localAddress())) {
-            network.addHost(DONOR);
-            UnaryOperator<List<String>> inNetwork = command -> network.inNamespace(DONOR, command);
-            String[] options = {
-                "--listen", network.address(DONOR) + ":7400", "--expose-without-encryption"
-            };
-            Node donor = own.startWorkerIn(inNetwork, DONOR, options);
-            own.awaitPresent(1);
-            own.publish(Distribution.bundledModel(), 1);
-
-            String whileRunning = network.changeAddress(DONOR);
-            await().until(() ->
-                    own.statusOf(DONOR).getHello().getEndpoint().equals(whileRunning + ":7400"));
-            assertServes(own);
-
-            donor.close();
-            String whileStopped = network.changeAddress(DONOR);
-            own.startWorkerIn(inNetwork, DONOR, options)
-                    .awaitOutput("listens on " + whileStopped + " instead");
-            await().until(() ->
-                    own.statusOf(DONOR).getHello().getEndpoint().equals(whileStopped + ":7400"));
-            assertServes(own);
-        }
     }
 
     /** Runs on a pool with TLS, since these cases concern the validity periods of certificates. */

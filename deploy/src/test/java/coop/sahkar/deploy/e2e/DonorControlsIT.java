@@ -34,6 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** A donor pauses, limits and schedules real worker processes, by command and on their page. */
 @SystemStage
 @StricterInCampaign
+@UsesBrowser
 class DonorControlsIT {
     private static final int PAUSES =
             Integer.getInteger(
@@ -198,7 +199,6 @@ class DonorControlsIT {
     }
 
     @Test
-    @UsesBrowser
     void thePageShowsTokensAndPausesTheWorker() throws Exception {
         try (Chromium chromium = Chromium.start();
                 TestPool pool = TestPool.serving(startPool(), Distribution.bundledModel(), 1, 1)) {

@@ -27,6 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @SystemStage
+@UsesBrowser
 class RealModelIT {
     private static final int STAGES = 3;
     private static final int MAX_TOKENS = 32;
@@ -102,7 +103,6 @@ class RealModelIT {
     }
 
     @Test
-    @UsesBrowser
     void theChatPageShowsTheRepairAndTheTextContinues() throws Exception {
         try (WholeModel whole = new WholeModel(file, scratch)) {
             assumeTrue(whole.hasChatTemplate(), "the model has no chat template");

@@ -8,8 +8,8 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.parallel.ResourceAccessMode;
 import org.junit.jupiter.api.parallel.ResourceLock;
 
-/** Marks a test that runs Chromium, which aborts its requests when a network address is added. */
-@Target({ElementType.TYPE, ElementType.METHOD})
+/** Marks a class that runs Chromium, which aborts its requests when a network address is added. */
+@Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)
 @Inherited
 @ResourceLock(value = ChangesHostNetwork.RESOURCE, mode = ResourceAccessMode.READ)
