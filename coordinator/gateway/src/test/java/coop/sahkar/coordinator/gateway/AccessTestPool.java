@@ -68,6 +68,13 @@ final class AccessTestPool implements AutoCloseable {
     static final String GUEST = "axolotl";
     static final List<String> WORKERS = List.of("attic-ibex", "cellar-okapi");
 
+    /**
+     * Enough for the model, and so little that the planner rejects well-known models at once. With
+     * a gigabyte, each listing of them searches for seconds for the number of donors that they
+     * need.
+     */
+    private static final long WORKER_MEMORY_BYTES = 64_000_000;
+
     /** Lost workers are not waited for. */
     private static final GatewayTimeouts TIMEOUTS =
             new GatewayTimeouts(60_000, 30_000, 60_000, 0, 0, 0, 1, 5_000, 5_000, 1);
@@ -301,7 +308,11 @@ final class AccessTestPool implements AutoCloseable {
         workers.add(
                 new FakeWorker(
                         channel,
-                        FakeWorker.hello(id).setEndpoint(endpoint).setName(name).setOwner(MEMBER),
+                        FakeWorker.hello(id)
+                                .setMemoryBytes(WORKER_MEMORY_BYTES)
+                                .setEndpoint(endpoint)
+                                .setName(name)
+                                .setOwner(MEMBER),
                         false));
     }
 
