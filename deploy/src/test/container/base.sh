@@ -1,5 +1,5 @@
 #!/bin/bash
-# Writes a small system as a tar file to standard output, for 'docker import': the Java runtime in JAVA_HOME, a shell,
+# Writes the Docker build context of a small system to standard output: the Java runtime in JAVA_HOME, a shell,
 # and the libraries of both and of llama.cpp. So an image of Sahkar can be made where no registry is reached.
 set -euo pipefail
 
@@ -11,6 +11,7 @@ libraries=$(
         sed -nE 's,^[^/]*(/[^ :]+) \(.*,\1,p' | grep -v "^$JAVA_HOME/" | sort -u
 )
 # shellcheck disable=SC2086
-exec tar -C / -chP --transform "s,^$JAVA_HOME,/opt/java/openjdk," \
+exec tar -C / -chP --transform "s,^$JAVA_HOME,/opt/java/openjdk," --transform 's,^/,,' \
     --exclude=jmods --exclude=src.zip --exclude=man --exclude='classes_*.jsa' \
-    --no-recursion /tmp --recursion /bin/sh $tools $native $libraries "$JAVA_HOME"
+    --no-recursion /tmp --recursion /bin/sh $tools $native $libraries "$JAVA_HOME" \
+    -C "$(dirname "$(readlink -f "$0")")" Dockerfile

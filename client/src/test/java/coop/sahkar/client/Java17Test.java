@@ -120,9 +120,9 @@ class Java17Test {
         }
     }
 
-    /** The Java code blocks of docs/java.md. */
+    /** The Java code blocks of docs/java.md that name this test. */
     private static List<String> examples() throws IOException {
-        return Pattern.compile("```java\\n(.*?)```", Pattern.DOTALL)
+        return Pattern.compile("<!-- run by Java17Test -->\\n```java\\n(.*?)```", Pattern.DOTALL)
                 .matcher(Files.readString(Path.of("..", "docs", "java.md")))
                 .results()
                 .map(found -> found.group(1))

@@ -4,13 +4,45 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.deploy.docs.Example;
+import coop.sahkar.deploy.docs.Page;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.SystemStage;
+import java.io.IOException;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import javax.tools.ToolProvider;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.MethodOrderer;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.TestMethodOrder;
+import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Runs the pool of the distribution's compose file. It must serve requests, also after its
- * coordinator is killed, and a worker must stop cleanly.
+ * Runs the pool of the distribution's compose file, three coordinators and three workers, and
+ * injects faults during responses.
+ *
+ * <p>Memory fixes the layout: two workers have room for one of the two shards each, and the third
+ * for both. Any one worker can therefore fail without a shard having to move.
+ *
+ * <p>A generation does not wait for its client, so the workers have the lowest upload limit. A
+ * token's hidden state is 1 KB, which leaves about nine seconds for a fault on any machine. Each
+ * test then asserts a repair or a resumption, which a fault after the response would not cause.
  */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 @SystemStage
 @ChangesHostNetwork
 class ContainerIT {
@@ -21,46 +53,259 @@ class ContainerIT {
             {"model": "sahkar-tiny-q8_0", "temperature": 0, "max_tokens": 40,
              "messages": [{"role": "user", "content": "What is a worker?"}]}
             """;
-    private static final String COORDINATOR = "coordinator-1";
+    private static final List<String> COORDINATORS =
+            List.of("coordinator-1", "coordinator-2", "coordinator-3");
+    private static final Map<String, Integer> SHARDS_PER_WORKER =
+            Map.of("worker-1", 1, "worker-2", 1, "worker-3", 2);
+    private static final int HEAD = 0;
+    private static final int TAIL = 1;
+    private static final Map<String, String> ENVIRONMENT =
+            Map.of(
+                    "SAHKAR_TIMEOUT_FACTOR", "10",
+                    "SAHKAR_UPLOAD", "100kbit/s",
+                    "SAHKAR_PUBLIC_VISIBILITY", "names",
+                    "SAHKAR_CODEC", "F32",
+                    "SAHKAR_JAVA_OPTS", System.getenv().getOrDefault("SAHKAR_JAVA_OPTS", ""));
 
-    @Test
-    void aPoolRunsInContainers() throws Exception {
+    private final List<ContainerCoordinator> coordinators = new ArrayList<>();
+    private Containers containers;
+    private String baseline;
+
+    @BeforeAll
+    void start(@TempDir Path scratch) throws Exception {
         assumeTrue(
                 Containers.isAvailable(),
                 "containers, which need a Docker daemon that this process may use");
-        try (Containers containers = Containers.build()) {
-            containers.start(COORDINATOR, COORDINATOR);
-            containers.start("worker", "worker-1");
-            containers.start("worker", "worker-2");
-            awaitReady(containers);
-            containers.checkHealth(COORDINATOR);
-            assertThat(containers.runToCompletion("publish", "--min-stages", "2", MODEL))
-                    .contains("Published");
-            awaitCompletion(containers);
+        containers = Containers.build(ENVIRONMENT);
+        for (String id : COORDINATORS) {
+            containers.start(id, id);
+        }
+        for (String id : COORDINATORS) {
+            coordinators.add(new ContainerCoordinator(scratch, containers, id, COORDINATORS));
+        }
+        startWorker("worker-1", "--memory", TestPool.ONE_SHARD_MEMORY);
+        startWorker("worker-2", "--memory", TestPool.ONE_SHARD_MEMORY);
+        ContainerCoordinator first = coordinators.getFirst();
+        first.awaitFeatures();
+        // A cached prefix could attract both stages to worker-3, where no upload limit applies.
+        containers.exec(first.id(), "sahkar", "policy", "set", "pool.resting_session_millis=0");
+        coordinators.forEach(coordinator -> coordinator.awaitPresent(2));
+        assertThat(containers.runToCompletion("publish", "--min-stages", "2", MODEL))
+                .contains("Published");
+        startWorker("worker-3");
+        baseline = Questions.steadyText(scratch);
+        String model = first.status().getModels(0).getModelId();
+        coordinators.forEach(coordinator -> coordinator.awaitServed(model));
+        awaitLayout();
+    }
 
-            containers.act("kill", COORDINATOR);
-            containers.act("start", COORDINATOR);
-            awaitReady(containers);
-            awaitCompletion(containers);
+    private void startWorker(String id, String... more) throws IOException {
+        List<String> options = new ArrayList<>(List.of(more));
+        options.addAll(List.of("--id", id, "--speed", Long.toString(Pool.WORKER_SPEED)));
+        containers.start("worker", id, options.toArray(String[]::new));
+    }
 
-            containers.act("stop", "worker-1");
-            assertThat(containers.inspect("worker-1", "{{.State.ExitCode}}"))
-                    .as(containers.logs("worker-1"))
-                    .isEqualTo("0");
-            awaitCompletion(containers);
+    @AfterAll
+    void close() {
+        coordinators.forEach(Pool::close);
+        if (containers != null) {
+            containers.close();
         }
     }
 
-    /** Looks up the port each time, because a restarted container gets a new one. */
-    private static void awaitReady(Containers containers) {
-        Http gateway = containers.gateway(COORDINATOR);
-        await("the coordinator")
-                .ignoreExceptions()
-                .until(() -> gateway.get("/health/ready").statusCode() == 200);
+    @Test
+    @Order(1)
+    void everyCoordinatorIsHealthyAndServes() throws Exception {
+        for (ContainerCoordinator coordinator : coordinators) {
+            containers.checkHealth(coordinator.id());
+            assertThat(coordinator.group().getMembersList()).hasSameSizeAs(COORDINATORS);
+            awaitCompletion(coordinator);
+        }
     }
 
-    private static void awaitCompletion(Containers containers) {
-        Http gateway = containers.gateway(COORDINATOR);
+    @Test
+    @Order(2)
+    void aResponseSurvivesAKilledWorker() throws Exception {
+        assertRepaired(HEAD, containers::kill, containers::restart);
+    }
+
+    @Test
+    @Order(3)
+    void aResponseSurvivesAPausedWorker() throws Exception {
+        assertRepaired(TAIL, containers::pause, containers::unpause);
+    }
+
+    @Test
+    @Order(4)
+    void aResponseSurvivesADisconnectedWorker() throws Exception {
+        assertRepaired(TAIL, containers::disconnect, containers::reconnect);
+    }
+
+    @Test
+    @Order(5)
+    void aResponseSurvivesAKilledLeader() throws Exception {
+        ContainerCoordinator leader = awaitLeader(coordinators);
+        List<ContainerCoordinator> followers = new ArrayList<>(coordinators);
+        followers.remove(leader);
+        double finishedBefore = finishedGenerations(followers);
+
+        FaultedGeneration generation =
+                FaultedGeneration.run(
+                        leader,
+                        _ -> {
+                            assertThat(leader.group().getLeaderId()).isEqualTo(leader.id());
+                            assertThat(leader.metric("sahkar_generations_running")).isOne();
+                            containers.kill(leader.id());
+                        });
+        ContainerCoordinator successor = awaitLeader(followers);
+        containers.restart(leader.id());
+
+        assertThat(generation.text()).isEqualTo(baseline);
+        await("a follower to count the resumed generation")
+                .until(() -> finishedGenerations(followers) == finishedBefore + 1);
+        awaitCompletion(successor);
+        awaitCompletion(leader);
+    }
+
+    /** Only the volumes have the pool's state then. */
+    @Test
+    @Order(6)
+    void thePoolServesAfterAllCoordinatorsAreKilledAndRestarted() {
+        COORDINATORS.forEach(containers::kill);
+        COORDINATORS.forEach(containers::restart);
+        coordinators.forEach(ContainerIT::awaitCompletion);
+    }
+
+    @Test
+    @Order(7)
+    void aWorkerStopsCleanly() {
+        assertThat(containers.stop("worker-1")).as(containers::logs).isZero();
+        awaitCompletion(coordinators.getFirst());
+    }
+
+    /** Only the image's name is replaced, so that a developer's own image is left alone. */
+    @Test
+    @Order(8)
+    void theExampleOfTheDocumentationRuns(@TempDir Path folder) throws Exception {
+        List<Example> examples =
+                Page.all().stream()
+                        .flatMap(page -> page.examples().stream())
+                        .filter(example -> example.marker().equals("run by ContainerIT"))
+                        .filter(example -> example.language().equals("java"))
+                        .toList();
+        assertThat(examples).hasSize(1);
+        Path source = folder.resolve("Application.java");
+        Files.writeString(
+                source,
+                """
+                import static org.junit.jupiter.api.Assertions.*;
+
+                import coop.sahkar.client.*;
+                import java.time.Duration;
+                import java.util.List;
+                import org.testcontainers.containers.*;
+                import org.testcontainers.containers.wait.strategy.Wait;
+
+                public class Application {
+                    public static void test() throws Exception {
+                        %s
+                    }
+                }
+                """
+                        .formatted(
+                                examples.getFirst()
+                                        .with("sahkar:latest", containers.image())
+                                        .text()));
+        String[] arguments = {"--release", "17", "-proc:none", source.toString()};
+        assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments)).isZero();
+        try (var loader =
+                new URLClassLoader(
+                        new URL[] {folder.toUri().toURL()}, getClass().getClassLoader())) {
+            loader.loadClass("Application").getMethod("test").invoke(null);
+        }
+    }
+
+    /** Injects a fault into one stage's container, and undoes it only after the response. */
+    private void assertRepaired(int stage, Consumer<String> fault, Consumer<String> undo)
+            throws Exception {
+        long startNanos = System.nanoTime();
+        FaultedGeneration generation =
+                FaultedGeneration.run(
+                        coordinators.getFirst(),
+                        route -> {
+                            assertThat(route).hasSize(2).doesNotHaveDuplicates();
+                            fault.accept(route.get(stage));
+                        });
+        String worker = generation.route().get(stage);
+        undo.accept(worker);
+
+        assertThat(generation.text()).isEqualTo(baseline);
+        // The head may ask any coordinator for the repair.
+        assertThat(coordinators)
+                .flatMap(coordinator -> coordinator.status().getRepairs().getLastList())
+                .filteredOn(repair -> repair.getAgoMillis() <= millisSince(startNanos))
+                .as("a repair without %s", worker)
+                .anyMatch(repair -> repair.getLostWorkersList().contains(worker));
+        awaitLayout();
+    }
+
+    /** Waits until every coordinator has new reports from all workers, which show the layout. */
+    private void awaitLayout() {
+        long startNanos = System.nanoTime();
+        for (ContainerCoordinator coordinator : coordinators) {
+            coordinator.awaitPlacement(
+                    "the layout at " + coordinator.id(),
+                    () ->
+                            shardsPerWorker(coordinator, millisSince(startNanos))
+                                    .equals(SHARDS_PER_WORKER));
+            coordinator.awaitSpares();
+        }
+    }
+
+    /** Leaves out workers with an older report, and those that load or unload a shard. */
+    private static Map<String, Integer> shardsPerWorker(Pool pool, long maxAgeMillis) {
+        return pool.status().getWorkersList().stream()
+                .filter(worker -> worker.getPresent() && worker.getSilentMillis() < maxAgeMillis)
+                .filter(worker -> worker.getShardsCount() == worker.getAssignedCount())
+                .filter(worker ->
+                        worker.getShardsList().stream()
+                                .allMatch(shard ->
+                                        shard.getState() == ShardState.SHARD_STATE_SERVING))
+                .collect(
+                        Collectors.toMap(
+                                worker -> worker.getHello().getWorkerId(),
+                                WorkerStatus::getShardsCount));
+    }
+
+    private static long millisSince(long startNanos) {
+        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos);
+    }
+
+    private static ContainerCoordinator awaitLeader(List<ContainerCoordinator> candidates) {
+        return await("a leader")
+                .until(
+                        () ->
+                                candidates.stream()
+                                        .filter(one -> one.group().getLeaderId().equals(one.id()))
+                                        .toList(),
+                        leaders -> leaders.size() == 1)
+                .getFirst();
+    }
+
+    private static double finishedGenerations(List<ContainerCoordinator> gateways)
+            throws Exception {
+        double finished = 0;
+        for (ContainerCoordinator gateway : gateways) {
+            finished += gateway.metric("sahkar_generations_ended_total{outcome=\"finished\"}");
+        }
+        return finished;
+    }
+
+    private static void awaitCompletion(ContainerCoordinator coordinator) {
+        Http gateway = coordinator.http();
+        await(coordinator.id())
+                .ignoreExceptions()
+                .until(() -> gateway.get("/health/ready").statusCode() == 200);
         await("a completion")
                 .untilAsserted(() ->
                         assertThat(gateway.post("/v1/chat/completions", QUESTION).body())

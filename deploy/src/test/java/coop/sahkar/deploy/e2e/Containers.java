@@ -2,60 +2,80 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.github.dockerjava.api.DockerClient;
+import com.github.dockerjava.api.command.BuildImageCmd;
+import com.github.dockerjava.api.command.CreateContainerCmd;
+import com.github.dockerjava.api.model.ContainerNetwork;
+import com.github.dockerjava.api.model.RestartPolicy;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
-import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
+import java.io.InputStream;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentLinkedDeque;
+import org.junit.jupiter.api.Assertions;
+import org.junit.jupiter.api.function.Executable;
+import org.testcontainers.DockerClientFactory;
+import org.testcontainers.containers.Container.ExecResult;
+import org.testcontainers.containers.GenericContainer;
+import org.testcontainers.containers.Network;
+import org.testcontainers.containers.startupcheck.OneShotStartupCheckStrategy;
+import org.testcontainers.containers.wait.strategy.Wait;
 import org.yaml.snakeyaml.Yaml;
 
 /**
- * Runs the services of the distribution's compose file with the plain {@code docker} command, using
- * a private network, a private image and free ports. Downloads nothing and removes everything
- * afterwards.
+ * Runs the services of the distribution's compose file with Testcontainers, using a private
+ * network, a private image and free ports. It needs no image registry, and removes its containers,
+ * volumes, network and images without Ryuk, when it is closed or the JVM exits.
  */
 final class Containers implements AutoCloseable {
-    private static final String TIMEOUT = "600s";
-    private static final Path BASE = Path.of("src/test/container/base.sh");
-    private static final Path HOME = Distribution.launcher().resolve("../..").normalize();
+    private static final int GATEWAY_PORT = 7311;
 
-    private final String name = "sahkar-test-" + ProcessHandle.current().pid();
+    private final DockerClient docker = DockerClientFactory.instance().client();
+    private final String image = "sahkar-test-" + UUID.randomUUID();
+    private final Network network = Network.newNetwork();
+    private final Map<String, GenericContainer<?>> containers = new TreeMap<>();
+    private final Deque<Executable> cleanup = new ConcurrentLinkedDeque<>();
     private final Thread cleanupHook = new Thread(this::remove, "remove-containers");
     private final Map<String, Map<String, Object>> services;
+    private final Map<String, String> environment;
 
-    private Containers(Map<String, Map<String, Object>> services) {
+    private Containers(Map<String, Map<String, Object>> services, Map<String, String> environment) {
         this.services = services;
+        this.environment = environment;
+        cleanup.push(network::close);
         Runtime.getRuntime().addShutdownHook(cleanupHook);
     }
 
     /** True if this process can use a Docker daemon. */
     static boolean isAvailable() {
-        try {
-            return call(List.of("docker", "info")).exitCode() == 0;
-        } catch (IOException noCommand) {
-            return false;
-        }
+        return DockerClientFactory.instance().isDockerAvailable();
     }
 
-    /** Builds the image from the Dockerfile, on a base image made from this machine's Java. */
-    static Containers build() throws IOException {
+    /**
+     * Builds the image from the Dockerfile, on a base image made from this machine's Java.
+     *
+     * @param environment variables for every container, in addition to those of the compose file
+     */
+    static Containers build(Map<String, String> environment) throws IOException {
         Map<String, Map<String, Map<String, Object>>> file =
-                new Yaml().load(Files.readString(HOME.resolve("container/compose.yaml")));
-        Containers containers = new Containers(file.getOrDefault("services", Map.of()));
+                new Yaml()
+                        .load(
+                                Files.readString(
+                                        Distribution.folder().resolve("container/compose.yaml")));
+        Containers containers =
+                new Containers(file.getOrDefault("services", Map.of()), environment);
         try {
-            containers.shell("bash \"$0\" | docker import - \"$1:base\"", BASE.toString());
-            containers.shell(
-                    """
-                    tar -C "$0" --exclude=./aot -c . |
-                        docker build --network none --build-arg "BASE=$1:base" -t "$1" -f container/Dockerfile -
-                    """,
-                    HOME.toString());
-            containers.docker("network", "create", containers.name);
+            containers.buildImages();
             return containers;
         } catch (IOException | RuntimeException | Error e) {
             containers.close();
@@ -63,40 +83,112 @@ final class Containers implements AutoCloseable {
         }
     }
 
-    /** Starts another container of a service, with the service name as its network alias. */
-    void start(String service, String container) {
-        List<String> line = new ArrayList<>(List.of("run", "--detach"));
-        line.addAll(List.of("--name", containerName(container), "--network-alias", service));
-        line.addAll(List.of("--restart", text(service, "restart")));
+    private void buildImages() throws IOException {
+        String base = image + ":base";
+        buildImage(base, docker.buildImageCmd(), List.of("bash", "src/test/container/base.sh"));
+        buildImage(
+                image,
+                docker.buildImageCmd()
+                        .withDockerfilePath("container/Dockerfile")
+                        .withBuildArg("BASE", base),
+                List.of(
+                        "tar",
+                        "-C",
+                        Distribution.folder().toString(),
+                        "--exclude=./aot",
+                        "-c",
+                        "."));
+    }
+
+    /** Builds an image from the context that a command writes to its standard output. */
+    private void buildImage(String tag, BuildImageCmd build, List<String> command)
+            throws IOException {
+        ProcessBuilder builder =
+                new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT);
+        builder.environment().put("JAVA_HOME", System.getProperty("java.home"));
+        Process process = builder.start();
+        try (InputStream context = process.getInputStream()) {
+            build.withTarInputStream(context)
+                    .withNetworkMode("none")
+                    .withForcerm(true)
+                    .withTags(Set.of(tag))
+                    .start()
+                    .awaitImageId();
+            cleanup.push(() -> docker.removeImageCmd(tag).exec());
+        }
+        assertThat(process.onExit().join().exitValue()).as("exit code of %s", command).isZero();
+    }
+
+    String image() {
+        return image;
+    }
+
+    /**
+     * Starts another container of a service, with the service name as its network alias. For a
+     * coordinator, it waits until the gateway is ready.
+     *
+     * @param options pairs of an option and its value, which replace or extend the service's
+     */
+    void start(String service, String name, String... options) throws IOException {
+        List<String> command = new ArrayList<>(List.of(text(service, "command").split("\\s+")));
+        for (int i = 0; i < options.length; i += 2) {
+            int existing = command.indexOf(options[i]);
+            if (existing >= 0) {
+                command.set(existing + 1, options[i + 1]);
+            } else {
+                command.addAll(List.of(options[i], options[i + 1]));
+            }
+        }
+        GenericContainer<?> container = create(service, command.toArray(String[]::new));
         if (service(service).containsKey("ports")) {
-            line.addAll(List.of("--publish", "127.0.0.1::7311"));
+            // A port that Docker picks would change at each restart.
+            container.setPortBindings(
+                    List.of(Pool.LOOPBACK + ":" + FreePort.pick() + ":" + GATEWAY_PORT));
+            container.waitingFor(
+                    Wait.forHttp("/health/ready")
+                            .forPort(GATEWAY_PORT)
+                            .withStartupTimeout(TestDefaults.HANG));
         }
-        if (service(service).containsKey("stop_grace_period")) {
-            line.addAll(
-                    List.of("--stop-timeout", text(service, "stop_grace_period").replace("s", "")));
-        }
-        run(service, line, List.of(text(service, "command").split("\\s+")));
+        containers.put(name, container);
+        container.start();
     }
 
-    /** Runs a service to completion and returns its output. */
+    /** Runs a service that must succeed to completion, and returns its output. */
     String runToCompletion(String service, String... arguments) {
-        List<String> command = new ArrayList<>();
-        if (service(service).get("entrypoint") instanceof List<?> words) {
-            words.stream().skip(1).map(String::valueOf).forEach(command::add); // after "sahkar"
+        try (GenericContainer<?> container = create(service, arguments)) {
+            container
+                    .withStartupCheckStrategy(
+                            new OneShotStartupCheckStrategy().withTimeout(TestDefaults.HANG))
+                    .start();
+            return container.getLogs();
         }
-        command.addAll(List.of(arguments));
-        return run(service, List.of("run", "--rm"), command);
     }
 
-    private String run(String service, List<String> dockerArguments, List<String> command) {
-        List<String> line = new ArrayList<>(dockerArguments);
-        line.addAll(List.of("--network", name));
+    private GenericContainer<?> create(String service, String... command) {
+        GenericContainer<?> container = new GenericContainer<>(image);
+        cleanup.push(container::close);
+        container
+                .withImagePullPolicy(_ -> false)
+                .withNetwork(network)
+                .withNetworkAliases(service)
+                .withEnv(environment)
+                .withCommand(command)
+                .withCreateContainerCmdModifier(request -> configure(request, service));
         if (service(service).get("environment") instanceof Map<?, ?> variables) {
-            variables.forEach((key, value) -> line.addAll(List.of("--env", key + "=" + value)));
+            variables.forEach((key, value) -> container.addEnv(key.toString(), value.toString()));
         }
-        line.add(name);
-        line.addAll(command);
-        return docker(line.toArray(String[]::new));
+        return container;
+    }
+
+    private void configure(CreateContainerCmd request, String service) {
+        Objects.requireNonNull(request.getHostConfig())
+                .withRestartPolicy(RestartPolicy.parse(text(service, "restart")));
+        if (service(service).get("entrypoint") instanceof List<?> words) {
+            request.withEntrypoint(words.stream().map(String::valueOf).toList());
+        }
+        if (service(service).get("stop_grace_period") instanceof String period) {
+            request.withStopTimeout(Integer.parseInt(period.replace("s", "")));
+        }
     }
 
     private Map<String, Object> service(String service) {
@@ -107,79 +199,87 @@ final class Containers implements AutoCloseable {
         return String.valueOf(service(service).get(key)).strip();
     }
 
-    /** Returns a client for the port on which a coordinator's gateway is currently published. */
-    Http gateway(String container) {
-        return new Http(
-                docker("port", containerName(container), "7311/tcp")
-                        .lines()
-                        .findFirst()
-                        .orElseThrow());
+    /** The loopback port on which a coordinator's gateway is published. */
+    int gatewayPort(String name) {
+        return container(name).getMappedPort(GATEWAY_PORT);
     }
 
     /** Runs a coordinator's Docker health check once. */
-    void checkHealth(String service) {
+    void checkHealth(String service) throws IOException, InterruptedException {
         Map<?, ?> check = (Map<?, ?>) service(service).getOrDefault("healthcheck", Map.of());
-        docker("exec", containerName(service), "sh", "-c", String.valueOf(check.get("test")));
+        exec(service, "sh", "-c", String.valueOf(check.get("test")));
     }
 
-    /** Runs {@code docker inspect} with a Go template. */
-    String inspect(String container, String template) {
-        return docker("inspect", "--format", template, containerName(container));
+    /** Runs a command that must succeed in a container. */
+    void exec(String name, String... command) throws IOException, InterruptedException {
+        ExecResult result = container(name).execInContainer(command);
+        assertThat(result.getExitCode()).as("%s: %s", List.of(command), result).isZero();
     }
 
-    /** Runs a Docker action such as start, stop or kill on a container. */
-    void act(String action, String container) {
-        docker(action, containerName(container));
+    /** Sends SIGKILL, and waits until the container has exited. */
+    void kill(String name) {
+        docker.killContainerCmd(id(name)).exec();
+        var _ = awaitExitCode(name);
     }
 
-    String logs(String container) {
-        return docker("logs", containerName(container));
+    /** Stops a container within its service's grace period, and returns its exit code. */
+    int stop(String name) {
+        docker.stopContainerCmd(id(name)).exec();
+        return awaitExitCode(name);
     }
 
-    private String containerName(String container) {
-        return name + "-" + container;
+    private int awaitExitCode(String name) {
+        return docker.waitContainerCmd(id(name)).start().awaitStatusCode();
     }
 
-    private void shell(String script, String argument) throws IOException {
-        Distribution.Run run =
-                call(List.of("bash", "-c", "set -o pipefail; " + script, argument, name));
-        assertThat(run.exitCode()).as(run.out()).isZero();
+    /** Starts a killed or stopped container again, with its volume, and does not wait. */
+    void restart(String name) {
+        docker.startContainerCmd(id(name)).exec();
     }
 
-    private String docker(String... arguments) {
-        List<String> line = new ArrayList<>(List.of("docker"));
-        line.addAll(List.of(arguments));
-        try {
-            Distribution.Run run = call(line);
-            assertThat(run.exitCode()).as("%s: %s", line, run.out()).isZero();
-            return run.out().strip();
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+    void pause(String name) {
+        docker.pauseContainerCmd(id(name)).exec();
     }
 
-    private static Distribution.Run call(List<String> line) throws IOException {
-        List<String> limited = new ArrayList<>(List.of("timeout", TIMEOUT));
-        limited.addAll(line);
-        ProcessBuilder builder = new ProcessBuilder(limited).redirectErrorStream(true);
-        builder.environment().put("JAVA_HOME", System.getProperty("java.home"));
-        Process process = builder.start();
-        process.getOutputStream().close();
-        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        return new Distribution.Run(process.onExit().join().exitValue(), output, "");
+    void unpause(String name) {
+        docker.unpauseContainerCmd(id(name)).exec();
     }
 
+    void disconnect(String name) {
+        docker.disconnectFromNetworkCmd()
+                .withNetworkId(network.getId())
+                .withContainerId(id(name))
+                .exec();
+    }
+
+    void reconnect(String name) {
+        docker.connectToNetworkCmd()
+                .withNetworkId(network.getId())
+                .withContainerId(id(name))
+                .withContainerNetwork(
+                        new ContainerNetwork().withAliases(container(name).getNetworkAliases()))
+                .exec();
+    }
+
+    /** The output of all containers, for the message of a failed test. */
+    String logs() {
+        StringBuilder all = new StringBuilder();
+        containers.forEach((name, container) ->
+                all.append("--- ").append(name).append('\n').append(container.getLogs()));
+        return all.toString();
+    }
+
+    private GenericContainer<?> container(String name) {
+        return Objects.requireNonNull(containers.get(name), name);
+    }
+
+    private String id(String name) {
+        return container(name).getContainerId();
+    }
+
+    /** Runs every step, even after one has failed. */
     private void remove() {
-        try {
-            shell(
-                    """
-                    docker ps --all --quiet --filter "network=$1" | xargs --no-run-if-empty docker rm --force --volumes
-                    docker network rm "$1"; docker image rm "$1" "$1:base"; true
-                    """,
-                    "remove");
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+        Assertions.assertAll("cleanup", cleanup);
     }
 
     @Override

@@ -1,0 +1,3 @@
+# The base image of the tests; base.sh writes its build context.
+FROM scratch
+COPY . /
