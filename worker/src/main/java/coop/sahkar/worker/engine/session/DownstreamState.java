@@ -28,6 +28,12 @@ public final class DownstreamState {
     /** The position of the downstream stage's latest request, until its rows arrive. */
     private int requested = UNKNOWN;
 
+    /**
+     * The most positions that the downstream stage can hold once it has the frames sent on this
+     * route. There is no such limit after a frame that asks for a token, since drafts may follow.
+     */
+    private int maxHeld = Integer.MAX_VALUE;
+
     private boolean sentSinceRequest;
     private long lastSentNanos;
 
@@ -42,14 +48,16 @@ public final class DownstreamState {
 
     /** Holds back frames until the downstream stage reports on a repaired route. */
     void awaitReport() {
+        maxHeld = Integer.MAX_VALUE;
         onRequest(UNKNOWN);
     }
 
     /**
      * Records that the downstream stage holds the positions below {@code position}, and no others.
+     * The report may have crossed frames that roll that stage back.
      */
     public void onRequest(int position) {
-        held = position;
+        held = Math.min(position, maxHeld);
         requested = position;
         sentSinceRequest = false;
         resendFrom = NO_RESEND;
@@ -72,9 +80,22 @@ public final class DownstreamState {
         }
     }
 
+    /**
+     * Records that rows from {@code position} on arrived again without a request. A stage whose
+     * {@code end} had caught up with the downstream stage must pass them on: the head retransmits
+     * because a later stage may lack them.
+     */
+    void onRetransmission(int position, int end) {
+        if (position < held && held <= end) {
+            held = position;
+            maxHeld = position;
+        }
+    }
+
     /** Records a frame that is sent downstream. */
     public void onSent(Frame frame, long nowNanos) {
         held = 0;
+        maxHeld = frame.wantToken() ? Integer.MAX_VALUE : frame.endPosition();
         sentSinceRequest = true;
         lastSentNanos = nowNanos;
         window.onSent(frame);

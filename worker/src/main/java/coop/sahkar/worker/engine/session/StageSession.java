@@ -537,6 +537,10 @@ public final class StageSession {
         if (!state.isActive()) {
             throw illegalInState("accept a frame");
         }
+        int expected = requestedFrom == FrameRules.NO_REQUEST ? end : requestedFrom;
+        if (frame.firstPosition() < expected) {
+            downstreamState.onRetransmission(frame.firstPosition(), end);
+        }
         truncate(frame.firstPosition());
         if (end < frame.firstPosition()) {
             return false;
