@@ -5,6 +5,7 @@ import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.extension.ExtendWith;
 
 /**
  * Selects a test class for the campaign ({@code -Pcampaign}) in addition to its own stage, because
@@ -13,4 +14,5 @@ import org.junit.jupiter.api.Tag;
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)
 @Tag("stricter")
+@ExtendWith(CampaignDeadline.class)
 public @interface StricterInCampaign {}

@@ -7,8 +7,8 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
 /**
- * Selects a test for the system stage ({@code -Psystem}). It is for tests that need more than the
- * demo does, change the machine, or start a pool of processes.
+ * Selects a test for the system stage ({@code -Psystem}). It is for tests that are slow, need more
+ * than the demo does, or change the machine.
  */
 @Target({ElementType.TYPE, ElementType.METHOD})
 @Retention(RetentionPolicy.RUNTIME)

@@ -12,11 +12,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
-import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** Tests that successive plans for random pools converge. */
@@ -60,10 +60,14 @@ class PlannerConvergenceTest {
     }
 
     /** Workers leave and return; the online ones carry out every plan. */
+    @SeededTest(fixed = 100, campaign = 3_000)
+    void convergesWithMultiStageWorkers(int seed) {
+        assertConverges(seed);
+    }
+
     @Test
-    void convergesWithMultiStageWorkers() {
-        IntStream.concat(IntStream.range(0, ROUNDS), IntStream.of(CYCLING_SEED))
-                .forEach(PlannerConvergenceTest::assertConverges);
+    void aPoolThatIsProneToCyclingConverges() {
+        assertConverges(CYCLING_SEED);
     }
 
     private static void assertConverges(int seed) {

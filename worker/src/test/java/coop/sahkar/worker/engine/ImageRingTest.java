@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationStart;
@@ -35,9 +35,8 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** Images cross a simulated ring, whose stages check every batch, under kills and lost frames. */
-@StricterInCampaign
 class ImageRingTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 3_000 : 150;
+    private static final int SEEDS = 150;
     private static final int PLACEHOLDER = 5;
     private static final int LENGTH = 70;
     private static final int MAX_TOKENS = 12;
@@ -189,6 +188,11 @@ class ImageRingTest {
             }
         }
         assertThat(killsInAnImage).isGreaterThan(SEEDS / 5);
+    }
+
+    @SeededTest(campaign = 3_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
     }
 
     /** Returns true if the killed stage held a part of an image. */

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.head.GenerationEnd;
@@ -23,9 +23,8 @@ import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
 /** The tail's predictions in a simulated ring: they save round trips, and never change a token. */
-@StricterInCampaign
 class MtpRingTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 3_000 : 120;
+    private static final int SEEDS = 120;
     private static final int[] PROMPT = Routes.prompt(20, 1);
     private static final int MAX_TOKENS = 200;
 
@@ -61,42 +60,52 @@ class MtpRingTest {
         int accepted = 0;
         int tokens = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
-            Random random = new Random(seed);
-            List<RouteStage> route = Routes.even(1 + random.nextInt(4));
-            RingSimulation ring = new RingSimulation(seed);
-            ring.recurrent = seed % 4 == 3;
-            ring.distant = seed % 3 == 1;
-            ring.with(route, 600, 8).with(SpareRouting.spares(route, 1), 600, 8);
-            ring.routing = new SpareRouting(ring, random);
-            installBlocks(ring, 2L * seed, 0.85);
-            RecordingSink sink = new RecordingSink();
-            // Through the core, since the ring would add a draft model.
-            ring.worker("w0")
-                    .core
-                    .start(
-                            Routes.start(
-                                    Routes.ticket(1, 1, route, 256),
-                                    2L * seed,
-                                    PROMPT,
-                                    MAX_TOKENS,
-                                    sink));
-            int killStep = route.size() == 1 ? -1 : random.nextInt(400);
-            for (int step = 0; sink.end == null; step++) {
-                assertThat(sink.problem).as("seed %d", seed).isNull();
-                if (step == killStep) {
-                    ring.kill(route.get(1 + random.nextInt(route.size() - 1)).workerId());
-                }
-                if (!ring.step()) {
-                    ring.tick(50);
-                }
-            }
-            assertThat(sink.tokens)
-                    .as("seed %d", seed)
-                    .isEqualTo(Routes.expected(PROMPT, 2L * seed, MAX_TOKENS));
-            accepted += sink.end.draftsAccepted();
+            RecordingSink sink = runScenario(seed);
+            accepted += Objects.requireNonNull(sink.end).draftsAccepted();
             tokens += sink.tokens.size();
         }
         assertThat(accepted).isGreaterThan(tokens / 3);
+    }
+
+    @SeededTest(campaign = 3_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
+    }
+
+    private RecordingSink runScenario(int seed) {
+        Random random = new Random(seed);
+        List<RouteStage> route = Routes.even(1 + random.nextInt(4));
+        RingSimulation ring = new RingSimulation(seed);
+        ring.recurrent = seed % 4 == 3;
+        ring.distant = seed % 3 == 1;
+        ring.with(route, 600, 8).with(SpareRouting.spares(route, 1), 600, 8);
+        ring.routing = new SpareRouting(ring, random);
+        installBlocks(ring, 2L * seed, 0.85);
+        RecordingSink sink = new RecordingSink();
+        // Through the core, since the ring would add a draft model.
+        ring.worker("w0")
+                .core
+                .start(
+                        Routes.start(
+                                Routes.ticket(1, 1, route, 256),
+                                2L * seed,
+                                PROMPT,
+                                MAX_TOKENS,
+                                sink));
+        int killStep = route.size() == 1 ? -1 : random.nextInt(400);
+        for (int step = 0; sink.end == null; step++) {
+            assertThat(sink.problem).as("seed %d", seed).isNull();
+            if (step == killStep) {
+                ring.kill(route.get(1 + random.nextInt(route.size() - 1)).workerId());
+            }
+            if (!ring.step()) {
+                ring.tick(50);
+            }
+        }
+        assertThat(sink.tokens)
+                .as("seed %d", seed)
+                .isEqualTo(Routes.expected(PROMPT, 2L * seed, MAX_TOKENS));
+        return sink;
     }
 
     @Test

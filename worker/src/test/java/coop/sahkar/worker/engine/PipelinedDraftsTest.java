@@ -3,7 +3,7 @@ package coop.sahkar.worker.engine;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationEnd;
@@ -29,9 +29,8 @@ import org.junit.jupiter.api.Test;
 /**
  * Draft trees in a ring whose links are slow. The fake model's output depends on every earlier row.
  */
-@StricterInCampaign
 class PipelinedDraftsTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 5_000 : 150;
+    private static final int SEEDS = 150;
     private static final int TOKENS = 44;
 
     /** Its completion of {@link #PROMPT} has all tokens and repeats nothing. */
@@ -185,6 +184,11 @@ class PipelinedDraftsTest {
             }
         }
         assertThat(recoveries).isPositive();
+    }
+
+    @SeededTest(campaign = 5_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
     }
 
     private static RingSimulation runScenario(int seed) {

@@ -6,7 +6,7 @@ import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.GenerationStartFixture;
@@ -22,9 +22,8 @@ import org.junit.jupiter.api.Test;
  * Runs responses that together outgrow the KV caches, with drafts and kills. Each must finish with
  * the tokens of the unsharded model, and no resources may leak.
  */
-@StricterInCampaign
 class PreemptionFuzzTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 1_000 : 24;
+    private static final int SEEDS = 24;
     private static final int MAX_TOKENS = 150;
     private static final int CACHE_MILLIS = 20_000;
     private static final int STEPS_PER_TICK = 200;
@@ -105,6 +104,11 @@ class PreemptionFuzzTest {
             }
         }
         assertThat(pauses).isGreaterThan(SEEDS);
+    }
+
+    @SeededTest(campaign = 1_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
     }
 
     @Test

@@ -6,7 +6,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.memory.WindowProfile;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -24,9 +24,8 @@ import org.junit.jupiter.api.Test;
  * drained at random. Each committed token must match the unsharded model and arrive once, every
  * generation must end, and no resources may leak.
  */
-@StricterInCampaign
 class RepairFuzzTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 6_000 : 150;
+    private static final int SEEDS = 150;
     private static final int MAX_TOKENS = 40;
     private static final int SPARES = 2;
 
@@ -71,6 +70,11 @@ class RepairFuzzTest {
         }
         assertThat(diskReads).as("pages resent from disk").isPositive();
         assertThat(draftWaits).as("waits for draft tokens").isPositive();
+    }
+
+    @SeededTest(campaign = 6_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
     }
 
     private void runScenario(int seed) {

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.boundarylog.PrivateFile;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
@@ -33,9 +33,8 @@ import org.junit.jupiter.params.provider.ValueSource;
  * edited, and stages are swapped, restarted and killed at random. Each turn's tokens must match the
  * unsharded model, and no resources may leak.
  */
-@StricterInCampaign
 class TurnsFuzzTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
+    private static final int SEEDS = 100;
     private static final int MAX_TOKENS = 20;
     private static final int TURNS = 12;
     private static final int END_OF_MESSAGE = 0;
@@ -65,6 +64,11 @@ class TurnsFuzzTest {
                 throw new AssertionError("seed " + seed, e);
             }
         }
+    }
+
+    @SeededTest(campaign = 4_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
     }
 
     @Test
