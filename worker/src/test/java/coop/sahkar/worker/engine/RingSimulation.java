@@ -3,12 +3,14 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.engine.session.StageMetrics;
+import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.RouteProvider;
@@ -201,6 +203,15 @@ public final class RingSimulation {
             int before = stage.computedRows();
             new BatchExecutor(core, stage, out, metrics, () -> nowNanos, () -> nowNanos).step();
             largestBatch = Math.max(largestBatch, stage.computedRows() - before);
+        }
+
+        /** True if a session has rows to prefill or replay, and its credit window is full. */
+        public boolean awaitsCredit(SessionId id) {
+            StageSession session = core.table().find(id);
+            return session != null
+                    && (session.downstreamState().isResending()
+                            || (session.waitingRows() > 0 && !session.isDecoding()))
+                    && session.downstreamState().window().freeRows() == 0;
         }
 
         public StageStats stats() {

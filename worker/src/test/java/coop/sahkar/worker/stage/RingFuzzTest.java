@@ -1,12 +1,12 @@
 package coop.sahkar.worker.stage;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatNoException;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
@@ -25,17 +25,21 @@ import org.junit.jupiter.params.provider.ValueSource;
  * stages lose their KV cache, sessions are cancelled and routes are renewed at random. Committed
  * tokens must match the unsharded model, and no resources may leak.
  */
-@StricterInCampaign
 public class RingFuzzTest {
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 4_000 : 100;
+    private static final int SEEDS = 100;
     private static final int MAX_TOKENS = 40;
+    private static final long TICK_MILLIS = 250;
 
     /** A generation, across all of its routes. */
     private static final class Generation {
         final long session;
         final int[] prompt;
         final List<Integer> committed = new ArrayList<>();
-        final Set<String> restarted = new TreeSet<>();
+        final Set<Integer> restarted = new TreeSet<>();
+
+        /** The restarted stages whose upstream stage had a full credit window at the last tick. */
+        List<Integer> owingCredit = List.of();
+
         SealedTicket ticket;
         RecordingSink sink = new RecordingSink();
         boolean cancelled;
@@ -51,23 +55,32 @@ public class RingFuzzTest {
             return !cancelled && !sink.hasEnded();
         }
 
-        /** Whether the head asked to replace a stage that did lose this generation's rows. */
-        boolean blamesARestartedStage() {
+        void recordCreditWindows(RingSimulation ring) {
+            SessionId id = ticket.ticket().session();
+            owingCredit =
+                    restarted.stream()
+                            .filter(stage -> ring.worker("w" + (stage - 1)).awaitsCredit(id))
+                            .toList();
+        }
+
+        /** Whether the head asked to replace a stage that lost a full credit window. */
+        boolean blamesAStageThatOwesCredit() {
             Problem problem = sink.problem;
             return problem != null
-                    && restarted.stream()
-                            .anyMatch(id ->
-                                    problem.message().contains(id + " was lost: receives nothing"));
+                    && owingCredit.stream()
+                            .map(stage -> "w" + stage + " was lost: receives nothing")
+                            .anyMatch(problem.message()::contains);
         }
     }
+
+    private record Outcome(int diskReads, int blames) {}
 
     @Test
     void committedTokensAreAlwaysThoseOfTheWholeModel() {
         int diskReads = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
-                RingSimulation ring = runScenario(seed);
-                diskReads += ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum();
+                diskReads += runScenario(seed).diskReads();
             } catch (AssertionError | RuntimeException e) {
                 throw new AssertionError("seed " + seed, e);
             }
@@ -75,14 +88,26 @@ public class RingFuzzTest {
         assertThat(diskReads).as("pages resent from disk").isPositive();
     }
 
-    /** In these seeds, a stage loses the rows whose credit its upstream stage waits for. */
-    @ParameterizedTest
-    @ValueSource(ints = {319, 1969, 2086, 3062, 3935})
-    void aStageWhoseCreditNeverReturnsIsBlamedAndTheGenerationResumes(int seed) {
-        assertThatNoException().isThrownBy(() -> runScenario(seed));
+    @SeededTest(campaign = 4_000)
+    void anySeedPasses(int seed) {
+        runScenario(seed);
     }
 
-    private static RingSimulation runScenario(int seed) {
+    /** In these seeds, a stage loses the rows whose credit its upstream stage waits for. */
+    @ParameterizedTest
+    @ValueSource(ints = {319, 1969, 2086})
+    void aStageWhoseCreditNeverReturnsIsBlamedAndTheGenerationResumes(int seed) {
+        assertThat(runScenario(seed).blames()).isPositive();
+    }
+
+    /** In these seeds, a repeated or stale position report must not suppress the missing rows. */
+    @ParameterizedTest
+    @ValueSource(ints = {3062, 3935, 49_759_289, 849_176_874})
+    void rowsThatCanBeResentCauseNoBlame(int seed) {
+        assertThat(runScenario(seed).blames()).isZero();
+    }
+
+    private static Outcome runScenario(int seed) {
         Random random = new Random(seed);
         List<RouteStage> route = Routes.even(1 + random.nextInt(6));
         RingSimulation ring = ring(seed, random);
@@ -107,10 +132,19 @@ public class RingFuzzTest {
         }
         ring.settle();
         // Queued rows that a stage lost are resent after half of the stall timeout.
-        ring.advance(EngineLimits.DEFAULT.stallMillis() * 3 / 4);
+        for (long millis = 0;
+                millis < EngineLimits.DEFAULT.stallMillis() * 3 / 4;
+                millis += TICK_MILLIS) {
+            generations.stream()
+                    .filter(Generation::isRunning)
+                    .forEach(generation -> generation.recordCreditWindows(ring));
+            ring.advance(TICK_MILLIS);
+        }
         // If they filled the credit window, the head asks for a new route instead.
+        int blames = 0;
         for (Generation generation : generations) {
-            if (generation.blamesARestartedStage()) {
+            if (generation.blamesAStageThatOwesCredit()) {
+                blames++;
                 renewRoute(ring, route, generation);
                 ring.advance(EngineLimits.DEFAULT.stallMillis() / 4);
             }
@@ -119,7 +153,8 @@ public class RingFuzzTest {
         // A restarted stage cannot forward a session's close, so downstream stages time it out.
         ring.advance(EngineLimits.DEFAULT.stallMillis() * 2);
         GenerationRingTest.assertAllFree(ring);
-        return ring;
+        return new Outcome(
+                ring.workers.values().stream().mapToInt(w -> w.disk.reads).sum(), blames);
     }
 
     private static RingSimulation ring(int seed, Random random) {
@@ -193,7 +228,7 @@ public class RingFuzzTest {
                 if (generation.isRunning()) {
                     Sampling sampling = Routes.sampling(generation.session);
                     ring.reopen(generation.ticket, index, sampling);
-                    generation.restarted.add("w" + index);
+                    generation.restarted.add(index);
                 }
             }
         }
