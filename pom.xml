@@ -512,14 +512,10 @@
     </dependencies>
 
     <profiles>
-        <!-- Static analysis takes most of the compile time. Every build runs it, except the quick one below. -->
+        <!-- Static analysis makes compiling several times slower, so it is left to .ci/run. Use it with the clean phase:
+             classes that are up to date are not analysed. -->
         <profile>
             <id>analysis</id>
-            <activation>
-                <property>
-                    <name>!sahkar.quick</name>
-                </property>
-            </activation>
             <build>
                 <pluginManagement>
                     <plugins>
@@ -556,8 +552,8 @@
                 </pluginManagement>
             </build>
         </profile>
-        <!-- The build of ./sahkar: the distribution's folder, without analysis or tests. It compiles into its own
-             directory, because other builds would take its classes for up to date, and so not analyse them. -->
+        <!-- The build of ./sahkar: the distribution's folder, without tests. It compiles into its own directory,
+             so that its empty test jars replace no real ones. -->
         <profile>
             <id>quick</id>
             <activation>
@@ -607,25 +603,25 @@
                 <groups>!campaign</groups>
             </properties>
         </profile>
-        <!-- The system stage: tests that need or change more of the machine. Those with pools run two at a time,
+        <!-- The system stage: slow tests, and those that need or change more of the machine. Pools run two at a time,
              because each leaves much of the CPU idle while it waits. -->
         <profile>
             <id>system</id>
             <properties>
                 <groups>system &amp; !campaign</groups>
                 <test.prepare>true</test.prepare>
-                <test.together>1</test.together>
-                <test.waiters>1</test.waiters>
+                <test.together>2</test.together>
+                <test.waiters>3</test.waiters>
                 <test.pools>2</test.pools>
             </properties>
         </profile>
         <!-- More seeds, crashes, kills and requests than every build has time for, and time limits; for an idle machine.
-             Tests that would run exactly as in their own stage are left out. -->
+             Tests that would run exactly as in their own stage are left out. .ci/campaign runs a share within a budget. -->
         <profile>
             <id>campaign</id>
             <properties>
                 <campaign>true</campaign>
-                <groups>campaign | stricter</groups>
+                <groups>campaign | stricter | seeded</groups>
                 <test.prepare>true</test.prepare>
                 <test.timeout>3 h</test.timeout>
                 <test.together>1</test.together>

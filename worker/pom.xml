@@ -16,7 +16,7 @@
         <sahkar.natives>here</sahkar.natives>
         <!-- These tests generate and hash gigabytes of weights, and only C2 has intrinsics for SHA-256. The directives keep all other code in C1. -->
         <test.compiler>-XX:+UnlockDiagnosticVMOptions -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</test.compiler>
-        <!-- Only the system stage and the campaign bind the other-release execution. -->
+        <!-- Only the system stage, and .ci/campaign for ShardExactnessTest, bind the other-release execution. -->
         <other-release.phase>none</other-release.phase>
     </properties>
 
@@ -83,7 +83,6 @@
         <profile>
             <id>campaign</id>
             <properties>
-                <other-release.phase>test</other-release.phase>
                 <test.compiler>-XX:TieredStopAtLevel=4</test.compiler>
             </properties>
         </profile>
@@ -108,7 +107,7 @@
                                     <goal>test</goal>
                                 </goals>
                                 <configuration>
-                                    <!-- These classes belong to the first stage, which the system stage's tags exclude. -->
+                                    <!-- Most of these tests belong to the first stage, which the system stage's tags exclude. -->
                                     <groups>any() | none()</groups>
                                     <includes>
                                         <include>**/ShardExactnessTest.java</include>

@@ -27,6 +27,7 @@ import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.TokenRequest;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
@@ -60,6 +61,7 @@ import org.junit.jupiter.api.Test;
 
 /** Tests joining a co-operative: join tokens, certificates, revocation and the TLS listener. */
 @Order(1)
+@SystemStage
 class IdentityTest extends TlsCoordinatorTest {
     private static final int CONCURRENT_JOINS = 48;
     private static final int HALF_OPEN_CONNECTIONS = 2_000;

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -49,6 +50,7 @@ class AuditorTest {
 
     @ParameterizedTest
     @EnumSource(Fault.class)
+    @SystemStage
     void excludesExactlyTheFaultyWorker(Fault fault) throws InterruptedException {
         for (long seed = 0; seed < SEEDS; seed++) {
             AuditedPool pool = new AuditedPool(4, seed);
@@ -61,6 +63,7 @@ class AuditorTest {
 
     @ParameterizedTest
     @EnumSource(Fault.class)
+    @SystemStage
     void faultyWorkerWithoutReplicasCausesNoExclusions(Fault fault) throws InterruptedException {
         for (long seed = 0; seed < LONG_SEEDS; seed++) {
             AuditedPool pool = new AuditedPool(4, seed);

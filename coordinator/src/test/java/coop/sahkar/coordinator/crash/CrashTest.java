@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -32,6 +33,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @Order(1)
 @StricterInCampaign
+@SystemStage
 class CrashTest {
     /** A program, and the check that each of its crash states must pass. */
     private record Case(Class<?> program, Check<CrashState> check) {}

@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.DoubleSummaryStatistics;
@@ -20,6 +21,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** One chat's speed and context in seeded pools of mixed donors, placed at once and grown. */
 @StricterInCampaign
+@SystemStage
 class MixedPoolsTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
 

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -33,6 +34,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 @Order(1)
+@SystemStage
 class ThreeNodesTest {
     private static final int WRITES = 30;
     private static final CoordinatorRecord LEVEL =

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.command.TransitionPropertyTest;
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayInputStream;
@@ -28,6 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Tests that the same log yields the same snapshot in other JVMs, whatever their locale, digits,
  * time zone, charset and hash order: both from the first entry and from a snapshot in the middle.
  */
+@SystemStage
 class CrossJvmDeterminismTest {
     private static final long[] SEEDS = {20, 21, 22};
 

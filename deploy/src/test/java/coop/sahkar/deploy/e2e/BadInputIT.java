@@ -21,6 +21,7 @@ import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
@@ -46,6 +47,7 @@ import org.junit.jupiter.api.Test;
  * unaffected.
  */
 @StricterInCampaign
+@SystemStage
 class BadInputIT extends WithPool {
     private static final String CHAT = "/v1/chat/completions";
     private static final int DISCONNECTS = Boolean.getBoolean("sahkar.campaign") ? 100 : 20;

@@ -22,6 +22,7 @@ import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.ReservedPort;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -39,6 +40,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The client's providers and the commands that use them, against a running pool. */
+@SystemStage
 class ClientProvidersIT extends WithPool {
     private static final String PROMPT = "members lend their machines";
 

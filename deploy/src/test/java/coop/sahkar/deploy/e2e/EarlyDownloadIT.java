@@ -26,6 +26,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -47,6 +48,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Workers download a hub model while its publisher computes the checksums. */
+@SystemStage
 class EarlyDownloadIT {
     private static final String TENSOR = "output_norm.weight";
     private static final String DAMAGE = "damaged!";

@@ -10,6 +10,7 @@ import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.testing.SystemStage;
 import java.net.http.HttpResponse;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -24,6 +25,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 /**
  * Models whose values exceed F16 or are not finite, on workers started with {@code --codec F16}.
  */
+@SystemStage
 class ExtremeValuesIT extends WithPool {
     private static final int Q8_BLOCK_BYTES = 34;
     private static final float F16_MAX = 65_504;

@@ -8,6 +8,7 @@ import com.networknt.schema.InputFormat;
 import com.networknt.schema.SchemaRegistry;
 import com.networknt.schema.SpecificationVersion;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,6 +29,7 @@ import tools.jackson.databind.node.ObjectNode;
  * and the Ollama API.
  */
 @StricterInCampaign
+@SystemStage
 class GatewayBreadthIT extends WithPool {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final String CHAT = "/v1/chat/completions";

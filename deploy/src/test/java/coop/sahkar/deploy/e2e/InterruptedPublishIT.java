@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -11,6 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Interrupting {@code sahkar publish} too early leaves a model that no worker can download. */
+@SystemStage
 class InterruptedPublishIT {
     @TempDir private Path scratch = Path.of("");
 

@@ -8,6 +8,7 @@ import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.TransferRequest;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.Test;
  * paused and moves only between rounds, so every count and every {@code Retry-After} is exact.
  */
 @StricterInCampaign
+@SystemStage
 class LimitsIT extends WithPool {
     private static final int KEYS = 10;
     private static final int PER_MINUTE = 20;

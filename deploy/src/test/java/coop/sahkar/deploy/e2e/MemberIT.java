@@ -25,6 +25,7 @@ import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -41,6 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Members of a pool with TLS sign ballots and manage their devices, each with their own data
  * folder.
  */
+@SystemStage
 class MemberIT {
     private static final List<String> MEMBERS = List.of("asha", "bela", "omar");
 

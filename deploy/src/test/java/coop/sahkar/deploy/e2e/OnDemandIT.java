@@ -29,6 +29,7 @@ import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import java.io.IOException;
@@ -68,6 +69,7 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /** One worker has the memory for one of three models. */
+@SystemStage
 class OnDemandIT {
     private static final long ONE_MODEL_BYTES = 48L << 20;
 

@@ -18,6 +18,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.ring.RingOptions;
 import java.nio.file.Files;
@@ -30,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Finding and publishing a projector, in a pool whose bundled llama.cpp cannot load it. */
+@SystemStage
 class PublishProjectorIT {
     @TempDir Path folder;
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
@@ -17,6 +18,7 @@ import tools.jackson.databind.json.JsonMapper;
 /**
  * {@code sahkar record} and a worker process, in a pool whose operator restores an older backup.
  */
+@SystemStage
 class RecordIT {
     private static final String DONOR = "donor";
     private static final String ALARM = "public record has shrunk";

@@ -27,6 +27,7 @@ import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerLeaving;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.ring.RingOptions;
 import io.grpc.stub.StreamObserver;
@@ -42,6 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Publishers and workers whose own addresses are useless to others are reached through relays. */
+@SystemStage
 class RelayedPublisherIT {
     /** Every address 127.x.y.z is this machine, but the publisher listens on 127.0.0.1 only. */
     private static final String UNREACHABLE = "127.0.0.2";

@@ -7,6 +7,7 @@ import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
@@ -27,6 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Models, placement, downloaded shards and the ledger survive process restarts. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@SystemStage
 class RestartIT {
     private static final String QUESTION = "What is a worker?";
 

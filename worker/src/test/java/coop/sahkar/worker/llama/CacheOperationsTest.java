@@ -14,6 +14,7 @@ import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.MemoryProfile;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
@@ -32,6 +33,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * compressed caches or new recurrent states: afterwards, it must give the logits that it would have
  * given anyway.
  */
+@SystemStage
 class CacheOperationsTest {
     private static final int CHUNK = 50;
 

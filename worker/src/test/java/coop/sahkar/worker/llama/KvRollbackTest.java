@@ -10,6 +10,7 @@ import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.OffloadedKv;
@@ -53,8 +54,24 @@ class KvRollbackTest {
                                 .map(one -> Arguments.of(library, one)));
     }
 
+    static Stream<Arguments> commonArchitectures() {
+        return architectures().filter(one -> TestModels.isCommon((Architecture) one.get()[1]));
+    }
+
+    static Stream<Arguments> otherArchitectures() {
+        return architectures().filter(one -> !TestModels.isCommon((Architecture) one.get()[1]));
+    }
+
     @ParameterizedTest(allowZeroInvocations = true)
-    @MethodSource("architectures")
+    @MethodSource("otherArchitectures")
+    @SystemStage
+    void otherArchitecturesRollBack(LlamaLibrary library, Architecture architecture)
+            throws Exception {
+        sequencesHoldThePositionsThatTheyReport(library, architecture);
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("commonArchitectures")
     void sequencesHoldThePositionsThatTheyReport(LlamaLibrary library, Architecture architecture)
             throws Exception {
         Random random = new Random(architecture.id().hashCode());
@@ -122,6 +139,7 @@ class KvRollbackTest {
 
     @ParameterizedTest(allowZeroInvocations = true)
     @MethodSource("longSequences")
+    @SystemStage
     void aLongSequenceGoesToDiskInParts(LlamaLibrary library, Architecture architecture)
             throws Exception {
         int part = KvSerializer.MAX_PART_POSITIONS;

@@ -7,6 +7,7 @@ import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvTree;
 import coop.sahkar.worker.stage.KvTree.Node;
@@ -28,6 +29,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * Each node of a draft tree gets the logits that its path gets as a plain sequence in llama.cpp.
  */
+@SystemStage
 class KvTreeTest {
     private static final int SEQUENCES = 8;
     private static final int ROWS = 32;

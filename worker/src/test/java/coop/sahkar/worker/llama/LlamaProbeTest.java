@@ -24,6 +24,7 @@ import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.llama.StageOptions.KvType;
 import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.StageException;
@@ -51,6 +52,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * of docs/internals/audits.md. With {@code GGML_VK_VISIBLE_DEVICES} set, a GPU serves too.
  */
 @StricterInCampaign
+@SystemStage
 class LlamaProbeTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int SEEDS = Integer.getInteger("sahkar.test.seeds", CAMPAIGN ? 4 : 1);

@@ -3,6 +3,7 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.testing.SystemStage;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Tests extremely long words, which would overflow a stack inside llama.cpp unless they are split
  * first.
  */
+@SystemStage
 class LongTextTest {
     static Stream<Arguments> tokenizers() {
         return TestModels.libraries()

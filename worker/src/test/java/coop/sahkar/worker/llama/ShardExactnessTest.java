@@ -22,6 +22,7 @@ import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
@@ -83,7 +84,7 @@ class ShardExactnessTest {
      * A sample that covers every architecture and every tensor type. All combinations run in a
      * campaign, or when {@code sahkar.test.architectures} is set.
      */
-    static Stream<Arguments> models() {
+    private static Stream<Arguments> models(boolean common) {
         List<String> named =
                 List.of(System.getProperty("sahkar.test.architectures", "").split(","));
         List<RandomModel> all =
@@ -93,6 +94,7 @@ class ShardExactnessTest {
                                         || named.contains("all")
                                         || named.contains(one.architecture().id()))
                         .toList();
+        assertThat(all).as("models of the architectures %s", named).isNotEmpty();
         List<RandomModel> models =
                 Boolean.getBoolean("sahkar.campaign") || !named.getFirst().isEmpty()
                         ? all
@@ -100,7 +102,17 @@ class ShardExactnessTest {
         return TestModels.libraries()
                 .flatMap(library ->
                         supported(release(library), models)
+                                .filter(model ->
+                                        TestModels.isCommon(model.architecture()) == common)
                                 .map(model -> Arguments.of(library, model)));
+    }
+
+    static Stream<Arguments> commonModels() {
+        return models(true);
+    }
+
+    static Stream<Arguments> otherModels() {
+        return models(false);
     }
 
     private static List<RandomModel> sample(List<RandomModel> all, int oneOf) {
@@ -169,8 +181,16 @@ class ShardExactnessTest {
         return models;
     }
 
-    @ParameterizedTest
-    @MethodSource("models")
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("otherModels")
+    @SystemStage
+    void chainsOfOtherArchitecturesAreExact(LlamaLibrary library, RandomModel random)
+            throws Exception {
+        everyChainGivesTheLogitsOfTheWholeModel(library, random);
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("commonModels")
     void everyChainGivesTheLogitsOfTheWholeModel(LlamaLibrary library, RandomModel random)
             throws Exception {
         Path path = folder.resolve("model.gguf");
@@ -328,6 +348,7 @@ class ShardExactnessTest {
     /** As in the real models, the key length is smaller than the width per head. */
     @ParameterizedTest
     @MethodSource("largestGemmas")
+    @SystemStage
     void chainsOfTheLargestGemmasMatchExceptForRounding(
             LlamaLibrary library, Architecture architecture, int blocks) throws Exception {
         Path path = folder.resolve("model.gguf");

@@ -10,6 +10,7 @@ import coop.sahkar.model.gguf.SlidingWindows;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.memory.WindowProfile;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.OffloadedKv;
@@ -29,6 +30,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Compares a stage whose sliding-window layers have 512 cells with one that keeps all positions.
  * Two sequences together are longer than that, so they are pruned.
  */
+@SystemStage
 class SlidingWindowTest {
     private static final int LENGTH = 448;
     private static final int ROWS = 32;

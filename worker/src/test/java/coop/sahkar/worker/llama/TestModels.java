@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageException;
@@ -11,6 +12,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Assumptions;
@@ -25,9 +27,17 @@ final class TestModels {
     /** The llama.cpp releases that the build has fetched. */
     static final Path NATIVES = Path.of("target", "natives");
 
+    /** One dense, sliding-window, mixture-of-experts and hybrid architecture each. */
+    private static final Set<String> COMMON = Set.of("llama", "gemma3", "gpt-oss", "qwen35");
+
     private static @Nullable List<LlamaLibrary> libraries;
 
     private TestModels() {}
+
+    /** True for the few architectures of the first stage; the system stage has the others. */
+    static boolean isCommon(Architecture architecture) {
+        return COMMON.contains(architecture.id());
+    }
 
     static LlamaLibrary legacy() {
         return libraries().toList().getFirst();

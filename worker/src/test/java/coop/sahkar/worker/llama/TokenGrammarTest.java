@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.CallSyntax;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenSampler;
 import java.io.ByteArrayOutputStream;
@@ -85,6 +86,7 @@ class TokenGrammarTest {
     /** Noise often selects byte tokens, which can form overlong sequences and surrogates. */
     @ParameterizedTest
     @MethodSource("libraries")
+    @SystemStage
     void aCharacterOfTheGrammarIsOneWellFormedCharacter(LlamaLibrary library) throws Exception {
         String nonAscii = "root ::= [^\\x00-\\x7F]{8}\n";
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
@@ -98,6 +100,7 @@ class TokenGrammarTest {
     /** Uses the tool call grammar that the gateway generates, with the rules that the head adds. */
     @ParameterizedTest
     @MethodSource("libraries")
+    @SystemStage
     void toolCallsUseTheModelsCallSyntax(LlamaLibrary library) throws Exception {
         String calls =
                 """

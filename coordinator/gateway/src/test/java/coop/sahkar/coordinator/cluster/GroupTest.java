@@ -51,6 +51,7 @@ import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.proto.v1.TransferRequest;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
@@ -77,6 +78,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Tests a Raft group of coordinators with their gateways, all in this process. */
 @Order(1)
+@SystemStage
 class GroupTest {
 
     @TempDir private Path directory;

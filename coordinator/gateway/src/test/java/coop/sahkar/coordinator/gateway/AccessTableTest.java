@@ -32,6 +32,7 @@ import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.ReachGrpc;
+import coop.sahkar.testing.SystemStage;
 import io.grpc.MethodDescriptor;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -60,6 +61,7 @@ import org.junit.jupiter.api.io.TempDir;
  * with its row. A new row needs no change here, unless it requires a reason.
  */
 @Order(1)
+@SystemStage
 class AccessTableTest {
     private static final List<Endpoint> ENDPOINTS =
             AccessTable.operations().stream().flatMap(Endpoint::of).toList();

@@ -34,6 +34,7 @@ import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentFile;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.testing.SystemStage;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -111,6 +112,7 @@ class RecordGrowthTest {
     }
 
     @Test
+    @SystemStage
     void anUpgradeLiftsTheLimitOfAFullRecord() {
         found(FeatureLevel.SPLIT_POINTS);
         CoordinatorRecord former = new CoordinatorRecord("c0", "", FeatureLevel.SPLIT_POINTS, "");

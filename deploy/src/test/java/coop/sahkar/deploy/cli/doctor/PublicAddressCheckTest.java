@@ -11,6 +11,7 @@ import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.testing.ReservedPort;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -27,6 +28,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the check against TLS servers on loopback, with names that only this test resolves. */
+@SystemStage
 class PublicAddressCheckTest {
     private static final String NAME = "pool.test";
 

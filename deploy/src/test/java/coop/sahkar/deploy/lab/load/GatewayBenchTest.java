@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.load;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import java.util.logging.Level;
 import java.util.logging.Logger;
@@ -13,6 +14,7 @@ import org.junit.jupiter.api.Test;
  * Runs many concurrent streams through a real gateway, and asserts only what holds on a machine of
  * any speed.
  */
+@SystemStage
 class GatewayBenchTest {
     private static final GatewayBench.Plan PLAN = new GatewayBench.Plan(100, 5, 6, 10);
 

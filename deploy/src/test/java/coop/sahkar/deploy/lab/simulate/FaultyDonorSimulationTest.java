@@ -2,9 +2,11 @@ package coop.sahkar.deploy.lab.simulate;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.SystemStage;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
+@SystemStage
 class FaultyDonorSimulationTest {
     /** One seed for each kind of bad donor. */
     @ParameterizedTest

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.StageMessage;
 import java.util.Collections;
 import java.util.stream.LongStream;
@@ -43,6 +44,7 @@ class RealSizeSimulationTest {
 
     @ParameterizedTest(name = "{index}")
     @MethodSource("scenarios")
+    @SystemStage
     void anAgentSurvivesAKillAndADrain(Scenario scenario) {
         SimulationReport report = Simulation.run(scenario, _ -> {});
 

@@ -17,7 +17,9 @@ import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageMessage.Token;
@@ -36,8 +38,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.MethodSource;
 
 @Execution(ExecutionMode.CONCURRENT)
 @StricterInCampaign
@@ -46,9 +46,7 @@ class SimulationTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
 
     private static final int SEEDS = CAMPAIGN ? 200 : 3;
-    private static final int ROUGH_SEEDS = CAMPAIGN ? 400 : 8;
     private static final int CROWDED_SEEDS = CAMPAIGN ? 30 : 2;
-    private static final int NO_PUBLISHER_SEEDS = CAMPAIGN ? 200 : 12;
 
     private static final long SEED = 98;
 
@@ -67,34 +65,30 @@ class SimulationTest {
     /** A seed in which a coordinator answers a handover with a route that has another head. */
     private static final long NEW_HEAD_SEED = 15;
 
-    static LongStream seeds() {
+    private static LongStream seeds() {
         return LongStream.concat(LongStream.rangeClosed(1, SEEDS), LongStream.of(NEW_HEAD_SEED))
                 .distinct();
     }
 
-    static LongStream roughSeeds() {
-        return LongStream.rangeClosed(1, ROUGH_SEEDS);
+    @Test
+    @SystemStage
+    void invariantsHoldWhenAHandoverChangesTheHead() {
+        assertInvariantsHold(Scenario.small(NEW_HEAD_SEED));
     }
 
-    static LongStream keptSeeds() {
-        return LongStream.rangeClosed(1, NO_PUBLISHER_SEEDS);
-    }
-
-    @ParameterizedTest(name = "seed {0}")
-    @MethodSource("seeds")
-    void invariantsHoldInSmallScenarios(long seed) {
+    @SeededTest(fixed = 3, campaign = 200)
+    @SystemStage
+    void invariantsHoldInSmallScenarios(int seed) {
         assertInvariantsHold(Scenario.small(seed));
     }
 
-    @ParameterizedTest(name = "seed {0}")
-    @MethodSource("roughSeeds")
-    void generationsLoseNoTokenUnderRepeatedFaults(long seed) {
+    @SeededTest(fixed = 8, campaign = 400)
+    void generationsLoseNoTokenUnderRepeatedFaults(int seed) {
         assertInvariantsHold(Scenario.rough(seed));
     }
 
-    @ParameterizedTest(name = "seed {0}")
-    @MethodSource("keptSeeds")
-    void aModelStoredOnWorkersIsServedWithoutItsPublisher(long seed) {
+    @SeededTest(fixed = 12, campaign = 200)
+    void aModelStoredOnWorkersIsServedWithoutItsPublisher(int seed) {
         assertInvariantsHold(Scenario.withoutPublishers(seed));
     }
 
@@ -122,6 +116,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void responsesThatOutgrowTheKvCachesAllFinish() {
         List<SimulationReport> runs =
                 LongStream.rangeClosed(1, CROWDED_SEEDS)
@@ -133,6 +128,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void preemptedResponsesLoseNoTokenUnderFaults() {
         List<SimulationReport> runs =
                 LongStream.rangeClosed(1, CROWDED_SEEDS)
@@ -143,6 +139,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void restrictedRequestsReachOnlyTheirAccountsWorkers() {
         List<SimulationReport.Restricted> runs =
                 seeds().mapToObj(seed ->
@@ -191,6 +188,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void invariantsHoldWithManyWorkers() {
         SimulationReport report = Simulation.run(Scenario.sized(1, 150, 5, 0.1), _ -> {});
         assertThat(report.finished()).isGreaterThan(100);
@@ -199,6 +197,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void theSameSeedGivesTheSameRunInAnyJvm(@TempDir Path scratch)
             throws IOException, InterruptedException {
         String here = Long.toHexString(hashOfOneRun());
@@ -404,6 +403,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void aPlannerThatNeverConvergesIsCaught() {
         Supplier<PlacementStrategy> restless =
                 () -> {
@@ -446,6 +446,7 @@ class SimulationTest {
     }
 
     @Test
+    @SystemStage
     void aGenerationThatHangsInAHealthyPoolIsCaught() {
         MessageInterceptor dropping =
                 message -> message instanceof StageMessage.Tokens ? null : message;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.DoubleSummaryStatistics;
@@ -14,6 +15,7 @@ import org.junit.jupiter.api.Test;
 @StricterInCampaign
 class WeekSimulationTest {
     @Test
+    @SystemStage
     void requestsAreAnsweredWithoutThrashingOrStarving() {
         boolean campaign = Boolean.getBoolean("sahkar.campaign");
         for (long seed = 1; seed <= (campaign ? 3 : 1); seed++) {
@@ -35,6 +37,7 @@ class WeekSimulationTest {
 
     /** Seed 2 has two models that do not fit at once. Seed 6 alone misses the download target. */
     @Test
+    @SystemStage
     void largeModelsAreServedThroughRebootsWithFewDownloads() {
         boolean campaign = Boolean.getBoolean("sahkar.campaign");
         DoubleSummaryStatistics downloads = new DoubleSummaryStatistics();
@@ -51,6 +54,7 @@ class WeekSimulationTest {
     }
 
     @Test
+    @SystemStage
     void aRealSizeWeekIsDeterminedByItsSeed() {
         List<String> trace = new ArrayList<>();
         WeekReport report = WeekSimulation.run(WeekScenario.realSize(1), 30, trace::add);

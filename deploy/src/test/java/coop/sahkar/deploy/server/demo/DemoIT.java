@@ -41,7 +41,6 @@ class DemoIT {
     }
 
     @Test
-    @SystemStage
     void generationsSurviveKilledWorkers() throws Exception {
         Distribution.Run run = sahkar.run("demo", "--chaos", "What is a worker?");
 
@@ -53,6 +52,7 @@ class DemoIT {
     }
 
     @Test
+    @SystemStage
     void workersExitWhenTheDemoIsKilled() throws Exception {
         Path err = scratch.resolve("killed-err.txt");
         Process demo = sahkar.start(scratch.resolve("killed-out.txt"), err, ONE_WORKER);
@@ -65,6 +65,7 @@ class DemoIT {
     }
 
     @Test
+    @SystemStage
     void workersExitWhenTheDemoIsInterrupted() throws Exception {
         Path err = scratch.resolve("stopped-err.txt");
         Process demo = sahkar.start(scratch.resolve("stopped-out.txt"), err, ONE_WORKER);

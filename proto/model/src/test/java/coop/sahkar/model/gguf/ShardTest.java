@@ -7,6 +7,7 @@ import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -150,6 +151,7 @@ class ShardTest {
 
     @ParameterizedTest
     @EnumSource
+    @SystemStage
     void everyArchitectureIsGeneratedPublishedAndSharded(Architecture architecture)
             throws Exception {
         try (GgufFile file = model(RandomModel.small(architecture, TensorType.Q8_0, 8))) {

@@ -18,6 +18,7 @@ import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -50,6 +51,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * curl trusts. The archives are real, but of a distribution whose launcher is a stub; {@code
  * InstallerIT} installs the real one.
  */
+@SystemStage
 class InstallScriptTest {
     enum Fault {
         NONE,
