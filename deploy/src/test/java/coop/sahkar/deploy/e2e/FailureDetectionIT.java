@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.Completion;
-import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.deploy.server.network.LinkConditions;
 import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.deploy.server.network.PacketShaper;
@@ -32,9 +31,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 @SystemStage
 @Isolated("its failure detectors have their default timeouts")
 class FailureDetectionIT {
-    private static final List<String> WORKERS =
-            List.of("worker-1", "worker-2", "worker-3", "worker-4");
-    private static final int STAGES = 2;
+    private static final Layout LAYOUT = Layout.chains(2, 2);
 
     /** Keeps a generation running until the fault is in place. */
     private static final LinkConditions SLOW = new LinkConditions(50, 0, 0);
@@ -49,13 +46,12 @@ class FailureDetectionIT {
         NamespaceSupport.orSkip("frozen and partitioned workers");
         network = NamespaceNetwork.create();
         shaper = network.shapeTraffic();
-        pool = TestPool.withDefaultTimeouts(scratch, network.localAddress()).withTightWorkers();
-        for (String worker : WORKERS) {
+        pool = TestPool.embeddedWithDefaultTimeouts(scratch, network.localAddress());
+        for (String worker : LAYOUT.workers()) {
             network.addHost(worker);
             pool.startWorkerOn(network, worker, 0);
         }
-        pool.awaitPresent(WORKERS.size());
-        pool.publish(Distribution.bundledModel(), STAGES);
+        pool.serve(LAYOUT);
         baseline = Questions.steadyText(scratch);
     }
 
@@ -83,7 +79,7 @@ class FailureDetectionIT {
     private void partition(List<String> route) throws Exception {
         String tail = route.getLast();
         network.drop(route.getFirst(), tail); // first, since this stops the generation
-        for (String other : WORKERS) {
+        for (String other : LAYOUT.workers()) {
             if (!other.equals(tail)) {
                 network.drop(other, tail);
                 network.drop(tail, other);
@@ -99,7 +95,7 @@ class FailureDetectionIT {
 
         pool.node(frozen).signal("CONT");
 
-        awaitReplicas();
+        pool.place(LAYOUT);
         List<String> chain = pool.chain();
         String otherReplica = chain.get(chain.indexOf(frozen) ^ 1);
         pool.node(otherReplica).kill();
@@ -113,7 +109,7 @@ class FailureDetectionIT {
 
     /** Returns the id of the replaced tail. */
     private String assertTailIsReplaced(FaultedGeneration.Fault fault) throws Exception {
-        awaitReplicas();
+        pool.place(LAYOUT);
         shaper.setConditions(SLOW);
         FaultedGeneration generation =
                 FaultedGeneration.run(
@@ -126,10 +122,5 @@ class FailureDetectionIT {
         assertThat(generation.text()).isEqualTo(baseline);
         generation.assertRepairedWithout(tail);
         return tail;
-    }
-
-    private void awaitReplicas() {
-        pool.awaitTwoReplicas(WORKERS.size());
-        pool.awaitSpares();
     }
 }

@@ -30,7 +30,7 @@ class HybridPrefixIT extends WithPool {
     private static final int WORKERS = 2;
     private static final int CONTEXT = 1024;
 
-    /** So long that routing prefers the stages that have it, once the pool has a second chain. */
+    /** So long that routing prefers the stages that have it to the second chain. */
     private static final ChatMessage SYSTEM = ChatMessage.system("You help members. ".repeat(60));
 
     private static final ChatMessage QUESTION = ChatMessage.user("Who lends?");
@@ -50,7 +50,7 @@ class HybridPrefixIT extends WithPool {
         // The random vocabulary has other special tokens.
         pool().publish(
                         model,
-                        WORKERS,
+                        Layout.twoShardsEach(WORKERS),
                         template.replace("<|im_end|>", "</s>").replace("<|im_start|>", "<s>"));
         try (InferenceClient member = pool().client(pool().createKey("asha"))) {
             Completion first = chat(member, SYSTEM, QUESTION);

@@ -1,12 +1,10 @@
 package coop.sahkar.deploy.e2e;
 
+import static coop.sahkar.deploy.e2e.EmbeddedCoordinator.options;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.copies.ModelCopies;
-import coop.sahkar.coordinator.gateway.Gateway;
-import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.HiddenCodec;
@@ -35,35 +33,13 @@ final class InProcessPool extends Pool {
     private static final Duration USAGE_POSTED_WITHIN = Duration.ofSeconds(15);
 
     private final ManualTime time;
-    private final List<Member> members = new ArrayList<>();
+    private final List<EmbeddedCoordinator> members = new ArrayList<>();
     private final List<WorkerNode> workers = new ArrayList<>();
-
-    private record Member(Coordinator coordinator, Gateway gateway) {
-        static Member start(CoordinatorOptions options, ManualTime time) {
-            return start(options, 0, time);
-        }
-
-        static Member start(CoordinatorOptions options, int port, ManualTime time) {
-            Coordinator coordinator = Coordinator.start(options, time);
-            Member member =
-                    new Member(
-                            coordinator,
-                            Gateway.start(
-                                    coordinator,
-                                    GatewayOptions.defaults().withAddress(LOOPBACK, port)));
-            coordinator.announce(member.address());
-            return member;
-        }
-
-        String address() {
-            return LOOPBACK + ":" + gateway.port();
-        }
-    }
 
     private long workerMemoryBytes = WORKER_MEMORY_BYTES;
     private UnaryOperator<WorkerOptions.Builder> workerOptions = UnaryOperator.identity();
 
-    private InProcessPool(Path scratch, Member first, ManualTime time) {
+    private InProcessPool(Path scratch, EmbeddedCoordinator first, ManualTime time) {
         super(scratch, LOOPBACK, first.gateway().port());
         this.time = time;
         members.add(first);
@@ -79,15 +55,12 @@ final class InProcessPool extends Pool {
         ManualTime time = new ManualTime(now, TestDefaults.TIMEOUT_FACTOR).resume();
         InProcessPool pool =
                 new InProcessPool(
-                        scratch, Member.start(options(scratch, COORDINATOR), port, time), time);
+                        scratch,
+                        EmbeddedCoordinator.start(
+                                options(scratch, COORDINATOR), LOOPBACK, port, time),
+                        time);
         pool.awaitFeatures();
         return pool;
-    }
-
-    /** The data folder is where {@code sahkar coordinator --data scratch/id} would put it. */
-    private static CoordinatorOptions options(Path scratch, String id) {
-        return CoordinatorOptions.single(id, scratch.resolve(id).resolve("coordinator"))
-                .withStartTimeout((int) TestDefaults.HANG.toMillis());
     }
 
     /** Sets the memory that workers lend from now on. */
@@ -117,17 +90,20 @@ final class InProcessPool extends Pool {
 
     /** Restarts the only coordinator on its port. */
     void restartCoordinator() {
-        Member old = members.getFirst();
+        EmbeddedCoordinator old = members.getFirst();
         int port = old.gateway().port();
-        old.gateway().close();
-        old.coordinator().close();
-        members.set(0, Member.start(options(scratch(), COORDINATOR), port, time));
+        old.close();
+        members.set(
+                0,
+                EmbeddedCoordinator.start(options(scratch(), COORDINATOR), LOOPBACK, port, time));
     }
 
     /** Adds a coordinator, and waits until all coordinators know each other's gateways. */
     void addCoordinator(String id) {
-        members.add(Member.start(options(scratch(), id).withJoinAddress(address()), time));
-        for (Member member : members) {
+        members.add(
+                EmbeddedCoordinator.start(
+                        options(scratch(), id).withJoinAddress(address()), LOOPBACK, 0, time));
+        for (EmbeddedCoordinator member : members) {
             await("all gateways to be known")
                     .until(() -> member.coordinator().coordinators().containsAll(gateways()));
         }
@@ -142,7 +118,7 @@ final class InProcessPool extends Pool {
     void serve(int stages, List<HiddenCodec> codecs) throws Exception {
         startWorkers(stages, codecs);
         publish(Distribution.bundledModel(), stages);
-        for (Member member : members) {
+        for (EmbeddedCoordinator member : members) {
             await("the model to be ready at " + member.coordinator().id())
                     .until(() ->
                             member.coordinator().models().stream()
@@ -207,12 +183,12 @@ final class InProcessPool extends Pool {
 
     /** The gateways as {@code host:port}, in the order in which their coordinators started. */
     List<String> gateways() {
-        return members.stream().map(Member::address).toList();
+        return members.stream().map(EmbeddedCoordinator::address).toList();
     }
 
-    /** The coordinators, in the order in which they started. */
+    @Override
     List<Coordinator> coordinators() {
-        return members.stream().map(Member::coordinator).toList();
+        return members.stream().map(EmbeddedCoordinator::coordinator).toList();
     }
 
     @Override

@@ -35,7 +35,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * A donor presses Ctrl-C during generation: clients get the same text without an error, and the
- * worker exits by itself.
+ * worker exits by itself. The shared pool has fixed layouts; cases in which the planner releases
+ * the worker have their own pools.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
@@ -44,6 +45,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class LeaveIT {
     private static final int PIECES_BEFORE_SIGNAL = 10;
     private static final int STAGES = 3;
+    private static final Layout SHARED_SPARES = Layout.twoShardsEach(STAGES);
     private static final int LEAVERS = Boolean.getBoolean("sahkar.campaign") ? STAGES : 1;
     private static final String WAITING = "Leaving: handing over ";
     private static final int CLIENTS = 4;
@@ -63,15 +65,10 @@ class LeaveIT {
 
     @BeforeAll
     void start() throws Exception {
-        running =
-                TestPool.serving(
-                        TestPool.start(scratch).withProxies(),
-                        Distribution.bundledModel(),
-                        STAGES,
-                        STAGES);
-        // Thousands of cached positions would postpone unloading a shard for five minutes.
+        running = TestPool.withEmbeddedCoordinator(scratch).withProxies();
+        // Every request computes its whole prompt, and a leaving worker waits for no cached chat.
         pool().run("policy", "set", "pool.resting_session_millis=0");
-        pool().awaitTwoReplicas(STAGES);
+        pool().serve(SHARED_SPARES);
         baseline = pool().client().complete(Questions.steady(pool().model())).text();
     }
 
@@ -88,54 +85,28 @@ class LeaveIT {
                     StreamingClientLoop two = StreamingClientLoop.start(pool(), baseline)) {
                 awaitNextCompletion(one, two);
                 double usual = Math.max(one.pauseMillis(), two.pauseMillis());
-                Node worker = pool().node(pool().chain().get(2 * stage));
+                Node worker = pool().node(SHARED_SPARES.workers().get(stage));
                 long began = System.nanoTime();
                 worker.signal("TERM");
+                pool().releaseLeaving(worker.id());
                 awaitCleanExit(worker);
                 long took = System.nanoTime() - began;
                 awaitNextCompletion(one, two);
                 System.out.printf(
                         "stage %d left in %.1f s: longest pause %.1f ms, before it %.1f ms%n",
                         stage, took / 1e9, Math.max(one.pauseMillis(), two.pauseMillis()), usual);
-                pool().startWorker(worker.id());
-                pool().awaitPlacement(
-                                "a shard on the restarted worker",
-                                () -> pool().chain().contains(worker.id()));
+                pool().serve(SHARED_SPARES);
             }
-            // The shards that the other two split the model into stay as long as clients use them.
-            pool().awaitTwoReplicas(STAGES);
         }
     }
 
-    /** Any two of the three workers hold all replicas of one shard. */
     @Test
-    @CampaignOnly
     @Order(2)
-    void theLastReplicasOfAShardStayUntilAnotherWorkerServesIt() throws Exception {
-        List<Node> leavers = List.of(pool().node("worker-1"), pool().node("worker-2"));
-        try (StreamingClientLoop client = StreamingClientLoop.start(pool(), baseline)) {
-            awaitNextCompletion(client);
-            for (Node leaver : leavers) {
-                leaver.signal("TERM");
-            }
-            leavers.forEach(LeaveIT::awaitCleanExit);
-            awaitNextCompletion(client);
-        }
-        for (Node leaver : leavers) {
-            pool().startWorker(leaver.id());
-        }
-        pool().awaitTwoReplicas(STAGES);
-    }
-
-    @Test
-    @Order(3)
     void sessionsMigrateToSpares() throws Exception {
-        for (int i = 4; i <= 6; i++) {
-            pool().startWorker("worker-" + i);
-        }
+        Layout layout = Layout.chains(2, STAGES);
         List<Long> recomputed = new ArrayList<>();
         for (int stage = 0; stage < STAGES; stage++) {
-            pool().awaitOneShardEach(2 * STAGES);
+            pool().serve(layout);
             Map<String, Long> rows = recomputedRows();
             pool().slowLinks();
             StringBuilder before = new StringBuilder();
@@ -145,6 +116,7 @@ class LeaveIT {
                             node -> {
                                 before.append(node.output());
                                 node.signal("TERM");
+                                pool().releaseLeaving(node.id());
                                 await("the drain to begin")
                                         .until(() ->
                                                 !node.alive()
@@ -159,14 +131,13 @@ class LeaveIT {
             assertThat(worker.output().substring(before.length()))
                     .contains(WAITING, "All sessions handed over or finished. Bye");
             recomputed.add(increaseOfSurvivors(rows, recomputedRows()));
-            pool().startWorker(worker.id());
         }
         System.out.printf(
                 "rows that survivors recomputed, by the stage that left: %s%n", recomputed);
         assertThat(recomputed.subList(1, STAGES))
                 .as("only the successor computes the session again")
                 .allSatisfy(rows -> assertThat(rows).isLessThanOrEqualTo(MAX_RECOMPUTED_ROWS));
-        pool().awaitOneShardEach(2 * STAGES);
+        pool().serve(layout);
         await().until(() -> pool().idle());
     }
 
@@ -203,18 +174,59 @@ class LeaveIT {
     }
 
     @Test
+    @Order(3)
+    void theDrainCommandStopsAWorker(@TempDir Path folder) throws Exception {
+        try (TestPool own = TestPool.withEmbeddedCoordinator(folder)) {
+            serveByPlanner(own, 2, 1);
+            Node worker = own.node("worker-1");
+            try (StreamingClientLoop client = StreamingClientLoop.start(own, baseline)) {
+                awaitNextCompletion(client);
+                Node drain = own.drain("worker-1");
+                await().until(() -> !drain.alive());
+                assertThat(drain.exitCode()).as(drain.output()).isZero();
+                assertThat(drain.output()).contains("The worker has left");
+                awaitCleanExit(worker);
+                awaitNextCompletion(client);
+            }
+            Node again = own.drain("worker-1");
+            await().until(() -> !again.alive());
+            assertThat(again.exitCode()).isNotZero();
+            assertThat(again.output()).contains("No worker is running with the data folder");
+            own.startWorker(worker.id());
+            own.awaitPlacement(
+                    "a shard on the restarted worker", () -> own.chain().contains(worker.id()));
+        }
+    }
+
+    /** Any two of the three workers hold all replicas of one shard. */
+    @Test
+    @CampaignOnly
     @Order(4)
-    void theDrainCommandStopsAWorker() throws Exception {
-        Node worker = pool().node("worker-3");
-        Node drain = pool().drain("worker-3");
-        await().until(() -> !drain.alive());
-        assertThat(drain.exitCode()).as(drain.output()).isZero();
-        assertThat(drain.output()).contains("The worker has left");
-        awaitCleanExit(worker);
-        Node again = pool().drain("worker-3");
-        await().until(() -> !again.alive());
-        assertThat(again.exitCode()).isNotZero();
-        assertThat(again.output()).contains("No worker is running with the data folder");
+    void theLastReplicasOfAShardStayUntilAnotherWorkerServesIt(@TempDir Path folder)
+            throws Exception {
+        try (TestPool own = TestPool.withEmbeddedCoordinator(folder)) {
+            serveByPlanner(own, STAGES, STAGES);
+            List<Node> leavers = List.of(own.node("worker-1"), own.node("worker-2"));
+            try (StreamingClientLoop client = StreamingClientLoop.start(own, baseline)) {
+                awaitNextCompletion(client);
+                for (Node leaver : leavers) {
+                    leaver.signal("TERM");
+                }
+                leavers.forEach(LeaveIT::awaitCleanExit);
+                awaitNextCompletion(client);
+            }
+            for (Node leaver : leavers) {
+                own.startWorker(leaver.id());
+            }
+            own.awaitTwoReplicas(STAGES);
+        }
+    }
+
+    private static void serveByPlanner(TestPool own, int workers, int stages) throws Exception {
+        // Thousands of cached positions would postpone unloading a shard for five minutes.
+        own.run("policy", "set", "pool.resting_session_millis=0");
+        TestPool.serving(own, Distribution.bundledModel(), workers, stages)
+                .awaitTwoReplicas(workers);
     }
 
     @Test

@@ -9,17 +9,14 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
-import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
-import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -40,6 +37,7 @@ import org.junit.jupiter.api.io.TempDir;
 class MultiTurnCacheIT {
     private static final int HISTORY_TOKENS = 350;
     private static final int CHATS = 4;
+    private static final Layout LAYOUT = Layout.chains(2, 3);
 
     /** An upper bound on the tokens that a turn adds, including those of the chat template. */
     private static final int NEW_TOKENS = 60;
@@ -50,8 +48,8 @@ class MultiTurnCacheIT {
 
     @BeforeAll
     void start() throws Exception {
-        running = TestPool.serving(scratch, Distribution.bundledModel(), 6, 3);
-        await().until(() -> pool().chain().size() == 6);
+        running = TestPool.withEmbeddedCoordinator(scratch);
+        pool().serve(LAYOUT);
     }
 
     @AfterAll
@@ -127,41 +125,17 @@ class MultiTurnCacheIT {
     @CampaignOnly
     void aWorkerThatDiedBetweenTwoTurnsIsReplaced() throws Exception {
         MultiTurnBench bench = new MultiTurnBench(pool().client(), pool().model());
-        int killed = 0;
         for (int stage = 2; stage > 0; stage--) {
             MultiTurnBench.Turn before = bench.run(HISTORY_TOKENS, 1).getFirst();
             RouteStage dead = before.completion().answering().route().get(stage);
-            if (!hasSpare(dead)) {
-                continue; // without a spare, requests are refused until there is a new placement
-            }
-            killed++;
             pool().node(dead.workerId()).kill();
             MultiTurnBench.Turn next = bench.turn(nextTurn(before));
             assertThat(next.cachedTokens())
                     .as(() -> "%s, then %s".formatted(before.completion(), next.completion()))
                     .isGreaterThan(before.promptTokens());
             assertSameUncached(next);
-            pool().startWorker(dead.workerId());
-            pool().awaitPresent(6);
-            pool().awaitOneShardEach(
-                            6); // a worker that held two shards meanwhile drops one, and its cached
-            // chats with it
+            pool().serve(LAYOUT);
         }
-        assertThat(killed).as("stages with a spare").isPositive();
-    }
-
-    /** Whether other workers also serve all layers of a stage. */
-    private boolean hasSpare(RouteStage stage) {
-        return IntStream.range(stage.span().first(), stage.span().end())
-                .allMatch(block ->
-                        pool().shards().stream()
-                                        .filter(shard ->
-                                                shard.getState() == ShardState.SHARD_STATE_SERVING)
-                                        .map(ShardReport::getSpan)
-                                        .filter(span ->
-                                                span.getFirst() <= block && block < span.getEnd())
-                                        .count()
-                                > 1);
     }
 
     static List<ChatMessage> nextTurn(MultiTurnBench.Turn turn) {

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.e2e.FaultedGeneration.Fault;
-import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.deploy.server.network.LatencyProxy;
 import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.RepairStatus;
@@ -35,6 +34,7 @@ class NetworkFaultIT {
      */
     private static final List<Integer> STAGES = List.of(0, 1, 2);
 
+    private static final Layout LAYOUT = Layout.chains(2, 3);
     private static final long DELAY_MILLIS = 25;
     private static final int OTHER_CLIENTS = 3;
 
@@ -59,14 +59,13 @@ class NetworkFaultIT {
     @Test
     void generationSurvivesEveryNetworkFault() throws Exception {
         try (NamespaceNetwork internet = NamespaceNetwork.create();
-                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
-            for (int i = 1; i <= 6; i++) {
-                internet.addHost("worker-" + i);
-                pool.startWorkerOn(internet, "worker-" + i, 0);
+                TestPool pool =
+                        TestPool.embeddedWithDefaultTimeouts(scratch, internet.localAddress())) {
+            for (String id : LAYOUT.workers()) {
+                internet.addHost(id);
+                pool.startWorkerOn(internet, id, 0);
             }
-            pool.awaitPresent(6);
-            pool.publish(Distribution.bundledModel(), 3);
-            awaitSixWorkers(pool);
+            pool.serve(LAYOUT);
             String baseline = FaultedGeneration.run(pool, _ -> {}).text();
             FaultSuite suite = new FaultSuite(pool, internet, baseline);
             suite.unplugEachStage();
@@ -85,7 +84,8 @@ class NetworkFaultIT {
     void aDelayIsNoFault() throws Exception {
         List<LatencyProxy> proxies = new ArrayList<>();
         try (NamespaceNetwork internet = NamespaceNetwork.create();
-                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.localAddress())) {
+                TestPool pool =
+                        TestPool.embeddedWithDefaultTimeouts(scratch, internet.localAddress())) {
             for (int i = 1; i <= 3; i++) {
                 String id = "worker-" + i;
                 internet.addHost(id);
@@ -96,8 +96,7 @@ class NetworkFaultIT {
                                 new InetSocketAddress(internet.address(id), port)));
                 pool.startWorkerOn(internet, id, port, "--advertise", internet.localAddress());
             }
-            pool.awaitPresent(3);
-            pool.publish(Distribution.bundledModel(), 3);
+            pool.serve(Layout.twoShardsEach(3));
             String baseline = FaultedGeneration.run(pool, _ -> {}).text();
 
             FaultedGeneration delayed =
@@ -220,7 +219,7 @@ class NetworkFaultIT {
         }
 
         private void awaitHealthy() {
-            awaitSixWorkers(pool);
+            pool.place(LAYOUT);
             await().until(pool::idle);
         }
 
@@ -273,9 +272,5 @@ class NetworkFaultIT {
                             .toList());
             return repairs.size();
         }
-    }
-
-    private static void awaitSixWorkers(TestPool pool) {
-        pool.awaitOneShardEach(6);
     }
 }

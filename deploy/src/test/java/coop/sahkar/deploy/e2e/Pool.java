@@ -4,7 +4,14 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.command.WorkerRemoval;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.store.publish.Publication;
@@ -29,6 +36,8 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.SortedMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.core.ConditionTimeoutException;
@@ -70,6 +79,22 @@ abstract class Pool implements AutoCloseable {
 
     /** Publishes a model with a different chat template, and waits until it is served. */
     void publish(Path published, int stages, String template) throws Exception {
+        publish(published, stages, template, this::awaitServed);
+    }
+
+    /** Publishes a model that the planner never places, and waits as {@link #place} does. */
+    void publish(Path published, Layout layout) throws Exception {
+        publish(published, layout, "");
+    }
+
+    /** Like {@link #publish(Path, Layout)}, with a different chat template. */
+    void publish(Path published, Layout layout, String template) throws Exception {
+        coordinators().forEach(Coordinator::freezePlacement);
+        publish(published, layout.stages(), template, () -> place(layout));
+    }
+
+    private void publish(Path published, int stages, String template, Runnable whileOffered)
+            throws Exception {
         shardCount = stages;
         PublishOptions options =
                 PublishOptions.local(List.of(address()), TestDefaults.TIME)
@@ -79,9 +104,54 @@ abstract class Pool implements AutoCloseable {
         try (Publication publication =
                 Publisher.publish(published, options, ProgressListener.NONE)) {
             model = publication.modelId();
-            awaitServed();
+            whileOffered.run();
         }
     }
+
+    /**
+     * Stops the planner for good, assigns the model's shards, and waits until the layout's workers
+     * serve exactly those. A worker keeps its assignment through a failure or a restart. Since no
+     * replacement is planned, a request that finds no route does not wait for one.
+     */
+    void place(Layout layout) {
+        coordinators().forEach(Coordinator::freezePlacement);
+        ReplicatedLog log = log();
+        SortedMap<String, List<AssignedShard>> wanted =
+                layout.assignments(log.latest().modelsNamed(model).getFirst().manifest());
+        awaitPlacement(
+                layout.toString(),
+                () -> adopt(log, wanted) && Serving.matches(status(), wanted) && ready());
+    }
+
+    /** Returns false while a worker has not registered, or if the planner's last proposal won. */
+    private static boolean adopt(ReplicatedLog log, SortedMap<String, List<AssignedShard>> wanted) {
+        PoolState state = log.state();
+        long parent = state.placement().generation();
+        return state.placement().assignments().equals(wanted)
+                || (state.workers().keySet().containsAll(wanted.keySet())
+                        && log.propose(
+                                        new AdoptPlacement(
+                                                new Placement(parent + 1, parent, wanted)))
+                                .isEmpty());
+    }
+
+    /**
+     * Waits until a worker of a fixed layout is leaving, and unassigns its shards as the planner
+     * would.
+     */
+    void releaseLeaving(String id) {
+        awaitPlacement(id + " to be leaving", () -> statusOf(id).getLeaving());
+        Assertions.assertEquals(Optional.empty(), WorkerRemoval.unassign(log(), id));
+    }
+
+    private ReplicatedLog log() {
+        Assertions.assertFalse(
+                coordinators().isEmpty(), "a fixed layout needs TestPool.withEmbeddedCoordinator");
+        return (ReplicatedLog) coordinators().getFirst().pool();
+    }
+
+    /** The coordinators that run in this JVM, in the order in which they started. */
+    abstract List<Coordinator> coordinators();
 
     /** Withdraws a model immediately, after setting the notice period to zero. */
     void withdraw(String name) throws Exception {
@@ -245,6 +315,14 @@ abstract class Pool implements AutoCloseable {
         return PoolGrpc.newBlockingStub(channel)
                 .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
                 .status(PoolStatusRequest.getDefaultInstance());
+    }
+
+    /** The status of a worker that the pool knows. */
+    WorkerStatus statusOf(String id) {
+        return status().getWorkersList().stream()
+                .filter(worker -> worker.getHello().getWorkerId().equals(id))
+                .findFirst()
+                .orElseThrow();
     }
 
     String model() {

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceException;
-import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
@@ -42,8 +41,8 @@ class RoutingIT {
 
     @BeforeAll
     void start(@TempDir Path scratch) throws Exception {
-        running = TestPool.serving(scratch, Distribution.bundledModel(), WORKERS, WORKERS);
-        pool().awaitTwoReplicas(WORKERS);
+        running = TestPool.withEmbeddedCoordinator(scratch);
+        pool().serve(Layout.twoShardsEach(WORKERS));
     }
 
     @AfterAll

@@ -1,6 +1,9 @@
 package coop.sahkar.deploy.e2e;
 
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.WorkerStatus;
@@ -32,6 +35,39 @@ final class Serving {
         }
         served.sort(Comparator.comparingInt(Served::first).thenComparing(Served::worker));
         return served.stream().map(Served::worker).toList();
+    }
+
+    /** Whether each of these workers can be routed to, and holds and serves exactly its shards. */
+    static boolean matches(PoolStatus status, Map<String, List<AssignedShard>> assignments) {
+        return assignments.entrySet().stream()
+                .allMatch(assigned ->
+                        status.getWorkersList().stream()
+                                .filter(worker ->
+                                        worker.getHello().getWorkerId().equals(assigned.getKey()))
+                                .anyMatch(worker ->
+                                        isRoutable(worker)
+                                                && servesOnly(worker, assigned.getValue())));
+    }
+
+    private static boolean isRoutable(WorkerStatus worker) {
+        return worker.getPresent()
+                && !worker.getLeaving()
+                && worker.getReach() != ReachState.REACH_STATE_TESTING
+                && worker.getReach() != ReachState.REACH_STATE_UNREACHABLE;
+    }
+
+    private static boolean servesOnly(WorkerStatus worker, List<AssignedShard> shards) {
+        return worker.getShardsCount() == shards.size()
+                && worker.getShardsList().stream()
+                        .filter(shard -> shard.getState() == ShardState.SHARD_STATE_SERVING)
+                        .map(Serving::asAssigned)
+                        .toList()
+                        .containsAll(shards);
+    }
+
+    private static AssignedShard asAssigned(ShardReport shard) {
+        Span span = new Span(shard.getSpan().getFirst(), shard.getSpan().getEnd());
+        return new AssignedShard(shard.getModelId(), span, shard.getKvCells());
     }
 
     /** Whether every served layer of a model is served by at least two workers. */

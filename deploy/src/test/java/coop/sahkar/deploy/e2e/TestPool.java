@@ -2,12 +2,15 @@ package coop.sahkar.deploy.e2e;
 
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.deploy.server.network.LatencyProxy;
 import coop.sahkar.deploy.server.network.NamespaceNetwork;
-import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -19,6 +22,7 @@ import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Assertions;
 
 /**
@@ -39,6 +43,7 @@ final class TestPool extends Pool {
     private static final int SLOW_LINK_MILLIS = 25;
 
     private final Distribution sahkar;
+    private final @Nullable EmbeddedCoordinator embedded;
     private final int raftPort;
     private final Map<String, Node> nodes = new ConcurrentHashMap<>();
     private final Thread shutdownHook = new Thread(this::killAll, "kill-test-pool");
@@ -48,8 +53,11 @@ final class TestPool extends Pool {
     private boolean proxied;
     private boolean donorCopy;
 
-    private TestPool(Path scratch, String host, Distribution sahkar) throws IOException {
-        super(scratch, host, FreePort.pick(host));
+    private TestPool(
+            Path scratch, String host, Distribution sahkar, @Nullable EmbeddedCoordinator embedded)
+            throws IOException {
+        super(scratch, host, embedded == null ? FreePort.pick(host) : embedded.gateway().port());
+        this.embedded = embedded;
         this.sahkar = sahkar;
         this.raftPort = FreePort.pick(LOOPBACK);
         Runtime.getRuntime().addShutdownHook(shutdownHook);
@@ -78,6 +86,30 @@ final class TestPool extends Pool {
         return start(scratch, LOOPBACK, sahkar, "--model-disk=0");
     }
 
+    /**
+     * Starts a pool whose coordinator runs in this JVM, as a fixed {@link Layout} requires. It
+     * keeps no copies of models.
+     */
+    static TestPool withEmbeddedCoordinator(Path scratch) throws IOException {
+        return startEmbedded(scratch, LOOPBACK, new Distribution(scratch), TestDefaults.TIME);
+    }
+
+    /** Like {@link #withEmbeddedCoordinator}, for tests of failure detection. */
+    static TestPool embeddedWithDefaultTimeouts(Path scratch, String host) throws IOException {
+        return startEmbedded(
+                scratch, host, new Distribution(scratch).withDefaultTimeouts(), Time.system());
+    }
+
+    private static TestPool startEmbedded(Path scratch, String host, Distribution sahkar, Time time)
+            throws IOException {
+        CoordinatorOptions options = EmbeddedCoordinator.options(scratch, COORDINATOR);
+        TestPool pool =
+                new TestPool(
+                        scratch, host, sahkar, EmbeddedCoordinator.start(options, host, 0, time));
+        pool.awaitFeatures();
+        return pool;
+    }
+
     /** Starts a pool whose coordinator logs at the highest level. */
     static TestPool verbose(Path scratch) throws IOException {
         return start(scratch, LOOPBACK, new Distribution(scratch), "-vv");
@@ -86,7 +118,7 @@ final class TestPool extends Pool {
     /** Starts a pool of this distribution, whose coordinator gets more options. */
     static TestPool start(Path scratch, String host, Distribution sahkar, String... options)
             throws IOException {
-        TestPool pool = new TestPool(scratch, host, sahkar);
+        TestPool pool = new TestPool(scratch, host, sahkar, null);
         try {
             pool.startCoordinator(options);
             pool.awaitFeatures();
@@ -176,6 +208,23 @@ final class TestPool extends Pool {
         }
     }
 
+    /**
+     * Serves the bundled model in a fixed layout, after starting those of its workers that are not
+     * running.
+     */
+    void serve(Layout layout, String... workerOptions) throws Exception {
+        for (String id : layout.workers()) {
+            if (!nodes.containsKey(id) || !node(id).alive()) {
+                startWorker(id, workerOptions);
+            }
+        }
+        if (model().isEmpty()) {
+            publish(Distribution.bundledModel(), layout);
+        } else {
+            place(layout);
+        }
+    }
+
     /** Starts or restarts the coordinator, and waits until it responds. */
     Node startCoordinator(String... more) throws IOException {
         Node node = launchCoordinator(more);
@@ -231,14 +280,6 @@ final class TestPool extends Pool {
         }
         return InProcessCli.run(
                 Map.of("HOME", scratch().toString()), arguments.toArray(String[]::new));
-    }
-
-    /** The status of a worker that the pool knows. */
-    WorkerStatus statusOf(String id) {
-        return status().getWorkersList().stream()
-                .filter(worker -> worker.getHello().getWorkerId().equals(id))
-                .findFirst()
-                .orElseThrow();
     }
 
     /** Runs {@code sahkar drain} for a worker in a separate process. */
@@ -322,6 +363,11 @@ final class TestPool extends Pool {
     }
 
     @Override
+    List<Coordinator> coordinators() {
+        return embedded == null ? List.of() : List.of(embedded.coordinator());
+    }
+
+    @Override
     void checkNodes() {
         for (Node node : nodes.values()) {
             if (!node.alive()) {
@@ -351,6 +397,9 @@ final class TestPool extends Pool {
         killAll();
         nodes.values().forEach(Node::close);
         proxies.forEach(LatencyProxy::close);
+        if (embedded != null) {
+            embedded.close();
+        }
         Runtime.getRuntime().removeShutdownHook(shutdownHook);
     }
 }

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceException;
-import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
@@ -31,6 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 @StricterInCampaign
 class WorkerLossIT {
     private static final int STAGES = 3;
+    private static final Layout WITH_SPARES = Layout.chains(2, STAGES);
 
     /** Without a spare, the gateway looks for one for 10 s and then reports an error. */
     private static final Duration ERROR_BOUND = Duration.ofSeconds(20);
@@ -45,13 +45,13 @@ class WorkerLossIT {
     private TestPool pool;
     private String baseline;
 
-    /** Serves the model on workers that have memory for one shard each. */
+    /**
+     * Serves the model on workers that have memory for one shard each. The planner runs until the
+     * spares join, since it decides whether a client waits for lost layers.
+     */
     @BeforeAll
     void start(@TempDir Path scratch) throws Exception {
-        pool =
-                TestPool.tight(
-                        TestPool.withoutCopies(scratch, new Distribution(scratch)).withProxies(),
-                        STAGES);
+        pool = TestPool.tight(TestPool.withEmbeddedCoordinator(scratch).withProxies(), STAGES);
         baseline = Questions.steadyText(scratch);
     }
 
@@ -102,7 +102,7 @@ class WorkerLossIT {
     @Test
     @Order(3)
     void withSparesTheGenerationContinues() throws Exception {
-        addSpares(pool);
+        pool.serve(WITH_SPARES);
         for (int stage : List.of(0, 1, 2)) {
             FaultedGeneration generation =
                     FaultedGeneration.runOnSlowLinks(
@@ -117,8 +117,9 @@ class WorkerLossIT {
     @Order(4)
     @CampaignOnly
     void aStoppedWorkerIsDetected(@TempDir Path scratch) throws Exception {
-        try (TestPool own = TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK).withProxies()) {
-            addSpares(TestPool.tight(own, STAGES));
+        try (TestPool own =
+                TestPool.embeddedWithDefaultTimeouts(scratch, Pool.LOOPBACK).withProxies()) {
+            own.serve(WITH_SPARES);
             for (int stage : List.of(2, 1, 0)) {
                 FaultedGeneration generation =
                         FaultedGeneration.runOnSlowLinks(
@@ -127,7 +128,7 @@ class WorkerLossIT {
                 report("stopped stage " + stage + " with spares", generation);
                 assertRepaired(generation, stage);
                 TimeLimit.check("longest pause", generation.longestPause(), STOPPED_PAUSE_BOUND);
-                own.awaitOneShardEach(2 * STAGES);
+                own.place(WITH_SPARES);
                 await().until(own::idle);
             }
             assertServes(own);
@@ -137,13 +138,6 @@ class WorkerLossIT {
     private void restart(String worker) throws Exception {
         pool.node(worker).kill();
         pool.startWorker(worker);
-    }
-
-    private static void addSpares(TestPool target) throws Exception {
-        for (int i = STAGES + 1; i <= 2 * STAGES; i++) {
-            target.startWorker("worker-" + i);
-        }
-        target.awaitOneShardEach(2 * STAGES);
     }
 
     private void assertServes(TestPool target) {
