@@ -1,15 +1,14 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
-import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ReachState;
-import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -36,6 +35,12 @@ class RelayedWorkerIT {
 
     private static final int PIECES_BEFORE_FAULT = 10;
     private static final int RELAYED_STAGES = 3;
+
+    /** Calls to a head stay on the relay, whereas links between stages may become direct. */
+    private static final Layout ONE_CHAIN = Layout.of(3, "hidden", "worker-1", "worker-2");
+
+    private static final Layout TWO_CHAINS =
+            Layout.of(3, "hidden", "worker-1", "worker-2", "worker-3", "worker-4", "worker-5");
 
     /**
      * The router may pick the spare or the worker in the private network, so several requests may
@@ -64,24 +69,27 @@ class RelayedWorkerIT {
     @Test
     @CampaignOnly
     void anUnreachableWorkerIsRelayedAndAvoidedWhenPossible() throws Exception {
-        running = TestPool.start(scratch).withDonorCopy();
-        start("worker-1", List.of());
-        start("worker-2", List.of());
+        running = TestPool.withEmbeddedCoordinator(scratch).withDonorCopy();
+        // The second request must not return to the first route for its cached prefix.
+        pool().run("policy", "set", "pool.resting_session_millis=0");
         start("hidden", UNREACHABLE);
-        pool().awaitPresent(3);
-        pool().publish(Distribution.bundledModel(), 3);
+        pool().serve(ONE_CHAIN);
 
         assertThat(reach("worker-1")).isEqualTo(ReachState.REACH_STATE_DIRECT);
         assertThat(reach("hidden")).isEqualTo(ReachState.REACH_STATE_RELAYED);
         TimedCompletion relayed = generate(_ -> {});
         assertThat(relayed.relayed()).containsExactly("hidden");
-        assertThat(status("hidden").getRelayedBytes()).isPositive();
-        assertThat(status("worker-1").getRelayedBytes()).isZero();
+        assertThat(pool().statusOf("hidden").getRelayedBytes()).isPositive();
+        assertThat(pool().statusOf("worker-1").getRelayedBytes()).isZero();
 
-        for (int i = 3; i <= 5; i++) {
-            start("worker-" + i, List.of());
-        }
-        pool().awaitOneShardEach(6);
+        // The router adds a relay's detour only until the link is measured, and on one machine it
+        // is then as fast as any. With --relay always, no peer opens a link before a route uses it.
+        pool().node("hidden").kill();
+        pool().awaitPresent(2);
+        start("hidden", List.of("--relay", "always"));
+        pool().serve(TWO_CHAINS);
+        assertThat(reach("hidden")).isEqualTo(ReachState.REACH_STATE_RELAYED);
+        await("the old link to be forgotten").until(() -> !isMeasured("hidden"));
         TimedCompletion direct = generate(_ -> {});
         assertThat(direct.relayed()).isEmpty();
         assertThat(direct.text()).isEqualTo(relayed.text());
@@ -90,16 +98,17 @@ class RelayedWorkerIT {
                 direct.medianMicros(), relayed.medianMicros());
     }
 
+    private boolean isMeasured(String id) {
+        return pool().status().getWorkersList().stream()
+                .flatMap(worker -> worker.getLatenciesList().stream())
+                .anyMatch(latency -> latency.getWorkerId().equals(id));
+    }
+
     @Test
     @CampaignOnly
     void relayedWorkersServeAllStagesAndASpareTakesOverFromEach() throws Exception {
-        running = TestPool.start(scratch).withDonorCopy();
-        for (int i = 1; i <= 2 * RELAYED_STAGES; i++) {
-            start("worker-" + i, List.of("--relay", "always"));
-        }
-        pool().awaitPresent(2 * RELAYED_STAGES);
-        pool().publish(Distribution.bundledModel(), RELAYED_STAGES);
-        pool().awaitOneShardEach(2 * RELAYED_STAGES);
+        running = TestPool.withEmbeddedCoordinator(scratch).withDonorCopy();
+        pool().serve(Layout.chains(2, RELAYED_STAGES), "--relay", "always");
 
         TimedCompletion baseline = generate(_ -> {});
         assertThat(baseline.relayed()).hasSize(RELAYED_STAGES);
@@ -119,9 +128,8 @@ class RelayedWorkerIT {
                 "a private network needs root and iproute2 (ip netns)");
         try (PrivateNetwork network = PrivateNetwork.create()) {
             running =
-                    TestPool.withDefaultTimeouts(scratch, PrivateNetwork.outside())
-                            .withDonorCopy()
-                            .withTightWorkers();
+                    TestPool.embeddedWithDefaultTimeouts(scratch, PrivateNetwork.outside())
+                            .withDonorCopy();
             List<String> listenOptions =
                     List.of(
                             "--listen",
@@ -130,18 +138,14 @@ class RelayedWorkerIT {
             start("worker-1", listenOptions);
             start("worker-2", listenOptions);
             pool().startWorkerIn(network::inside, "hidden");
-            pool().awaitPresent(3);
-            pool().publish(Distribution.bundledModel(), 3);
+            pool().serve(ONE_CHAIN);
             assertThat(reach("hidden")).isEqualTo(ReachState.REACH_STATE_RELAYED);
             TimedCompletion baseline = generate(_ -> {});
             assertThat(baseline.relayed()).containsExactly("hidden");
 
             List<String> spare = new ArrayList<>(listenOptions);
             spare.addAll(List.of("--relay", "always"));
-            for (int i = 3; i <= 5; i++) {
-                start("worker-" + i, spare);
-            }
-            pool().awaitOneShardEach(6);
+            pool().serve(TWO_CHAINS, spare.toArray(String[]::new));
             AtomicLong faultNanos = new AtomicLong();
             for (int i = 0; i < MAX_REQUESTS && faultNanos.get() == 0; i++) {
                 TimedCompletion completion =
@@ -215,14 +219,7 @@ class RelayedWorkerIT {
     }
 
     private ReachState reach(String worker) {
-        return status(worker).getReach();
-    }
-
-    private WorkerStatus status(String worker) {
-        return pool().status().getWorkersList().stream()
-                .filter(status -> status.getHello().getWorkerId().equals(worker))
-                .findFirst()
-                .orElseThrow();
+        return pool().statusOf(worker).getReach();
     }
 
     private TestPool pool() {
