@@ -37,10 +37,13 @@
         <project.build.outputTimestamp>2026-11-22T00:00:00Z</project.build.outputTimestamp>
         <!-- Why warnings are errors, and which are not asked for, is in CONTRIBUTING.md. -->
         <lint>-Xlint:all,-processing,-serial,-classfile,-restricted</lint>
+        <!-- Only the analysis profile checks the formatting. -->
+        <spotless.phase>none</spotless.phase>
         <!-- Ratis needs several common threads, see the launcher. -->
         <test.jvm.args>${test.compiler} ${test.memory} -Djava.util.concurrent.ForkJoinPool.common.parallelism=32 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</test.jvm.args>
         <!-- Most tests end before code that was compiled twice has paid for it. -->
         <test.compiler>-XX:TieredStopAtLevel=1</test.compiler>
+        <test.simulationCompiler>${test.compiler}</test.simulationCompiler>
         <!-- Room for all code and classes: a JVM that runs short of it collects its whole heap, again and again. -->
         <test.memory>-XX:+UseSerialGC -Xms512m -Xmx768m -XX:ReservedCodeCacheSize=240m -XX:-UseCodeCacheFlushing -XX:MetaspaceSize=256m</test.memory>
         <!-- How many classes of tests run at a time. -->
@@ -516,6 +519,9 @@
              classes that are up to date are not analysed. -->
         <profile>
             <id>analysis</id>
+            <properties>
+                <spotless.phase>package</spotless.phase>
+            </properties>
             <build>
                 <pluginManagement>
                     <plugins>
@@ -574,7 +580,6 @@
             <properties>
                 <protobuf.skip>true</protobuf.skip>
                 <maven.resources.skip>true</maven.resources.skip>
-                <spotless.check.skip>true</spotless.check.skip>
             </properties>
             <build>
                 <pluginManagement>
@@ -613,6 +618,8 @@
                 <test.together>2</test.together>
                 <test.waiters>3</test.waiters>
                 <test.pools>2</test.pools>
+                <!-- Its simulations run long enough for the second compiler. -->
+                <test.simulationCompiler>-XX:TieredStopAtLevel=4</test.simulationCompiler>
             </properties>
         </profile>
         <!-- More seeds, crashes, kills and requests than every build has time for, and time limits; for an idle machine.
@@ -727,7 +734,7 @@
                             <goals>
                                 <goal>check</goal>
                             </goals>
-                            <phase>verify</phase>
+                            <phase>${spotless.phase}</phase>
                         </execution>
                     </executions>
                 </plugin>

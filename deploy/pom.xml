@@ -158,8 +158,7 @@
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-surefire-plugin</artifactId>
                 <configuration>
-                    <!-- Simulations run long enough for the second compiler, and several at a time. -->
-                    <argLine>${test.jvm.args} -XX:TieredStopAtLevel=4 -Xmx1g</argLine>
+                    <argLine>${test.jvm.args} ${test.simulationCompiler} -Xmx1g</argLine>
                 </configuration>
             </plugin>
             <plugin>

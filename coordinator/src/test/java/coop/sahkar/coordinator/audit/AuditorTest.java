@@ -18,6 +18,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests audits of pools whose workers round differently, are broken, or cheat. */
 @StricterInCampaign
+@SystemStage
 class AuditorTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int SEEDS = CAMPAIGN ? 1_000 : 40;
@@ -50,7 +51,6 @@ class AuditorTest {
 
     @ParameterizedTest
     @EnumSource(Fault.class)
-    @SystemStage
     void excludesExactlyTheFaultyWorker(Fault fault) throws InterruptedException {
         for (long seed = 0; seed < SEEDS; seed++) {
             AuditedPool pool = new AuditedPool(4, seed);
@@ -63,7 +63,6 @@ class AuditorTest {
 
     @ParameterizedTest
     @EnumSource(Fault.class)
-    @SystemStage
     void faultyWorkerWithoutReplicasCausesNoExclusions(Fault fault) throws InterruptedException {
         for (long seed = 0; seed < LONG_SEEDS; seed++) {
             AuditedPool pool = new AuditedPool(4, seed);

@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.testing.SystemStage;
 import java.util.List;
 import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** Concurrent requests get the same completions as sequential ones. */
+@SystemStage
 class ConcurrentRequestsIT extends WithPool {
     private static final int CONCURRENCY = 24;
 

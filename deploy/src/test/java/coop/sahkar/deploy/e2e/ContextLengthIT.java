@@ -4,12 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.time.Instant;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** An operator sets the context length of a served model. */
+@SystemStage
 class ContextLengthIT {
     @Test
     void theWorkerReloadsWithALargerKvCache(@TempDir Path scratch) throws Exception {

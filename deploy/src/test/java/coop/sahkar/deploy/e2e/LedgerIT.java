@@ -9,10 +9,12 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerPart;
+import coop.sahkar.testing.SystemStage;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 /** The tokens of a real completion, from the gateway's meter to the ledger. */
+@SystemStage
 class LedgerIT extends WithPool {
     private static final String PROMPT = "Members lend their machines,";
 

@@ -50,6 +50,7 @@ import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.proto.v1.Resume;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.Started;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.config.Machine;
@@ -86,6 +87,7 @@ import tools.jackson.databind.json.JsonMapper;
  * be chen's. Tests who may serve a request, and what visitors learn about those workers over gRPC.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SystemStage
 class ServedByIT {
     private static final String CHAT = "'messages':[{'role':'user','content':'Hi'}],'max_tokens':2";
     private static final String NO_WORKERS = "served_by allows (chen) do not serve";

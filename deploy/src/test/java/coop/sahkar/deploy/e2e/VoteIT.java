@@ -2,10 +2,12 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.SystemStage;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 /** Four members take control of their pool's policy and change it by vote, using the CLI. */
+@SystemStage
 class VoteIT extends WithPool {
     private static final String PRICE = "ledger.answer_price_micros";
 

@@ -25,7 +25,7 @@ class TidyTest {
             Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
     private static final Pattern OWN_TIMEOUT = Pattern.compile("\\.atMost\\(");
     private static final Pattern CAMPAIGN_USE =
-            Pattern.compile("sahkar\\.campaign|\\b(TimeLimit|CrashSample)\\.");
+            Pattern.compile("getBoolean\\(\"sahkar\\.campaign|\\b(TimeLimit|CrashSample)\\.");
     private static final Pattern CAMPAIGN_CLASS =
             Pattern.compile("(?m)^@(StricterInCampaign|CampaignOnly)$");
     private static final Pattern HOST_NETWORK_CHANGE =

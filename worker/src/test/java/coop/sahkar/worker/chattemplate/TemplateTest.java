@@ -177,6 +177,7 @@ final class TemplateTest {
                 "{{ 'a'.ljust(999999999) }}",
                 "{{ [1] * 999999999 }}",
             })
+    @SystemStage
     void runawayTemplatesAreAborted(String template) {
         assertThatThrownBy(() -> Template.parse(template).render(Map.of(), NOW, MAX_OUTPUT_LENGTH))
                 .isInstanceOfSatisfying(

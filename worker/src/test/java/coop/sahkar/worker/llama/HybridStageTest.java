@@ -10,6 +10,7 @@ import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvDisk;
@@ -114,6 +115,7 @@ class HybridStageTest {
      */
     @ParameterizedTest(allowZeroInvocations = true)
     @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    @SystemStage
     void randomRollbacksAndCopiesPreserveTheLogits(LlamaLibrary library) throws StageException {
         Random random = new Random(7);
         try (Arena arena = Arena.ofConfined();

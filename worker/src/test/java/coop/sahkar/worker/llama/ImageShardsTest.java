@@ -16,6 +16,7 @@ import coop.sahkar.model.gguf.TensorSource;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Span;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
@@ -45,6 +46,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Image rows cross a chain of stages with the logits of the unsplit model. The reference calls
  * llama.cpp directly, with positions as libmtmd's helper assigns them.
  */
+@SystemStage
 class ImageShardsTest {
     private static final int BEFORE = 10;
     private static final int COLUMNS = 6;

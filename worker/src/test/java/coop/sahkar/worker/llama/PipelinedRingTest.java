@@ -18,6 +18,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.RecordingSink;
@@ -53,6 +54,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Pipelined drafts through real shards, in an order that is the same in every run. */
+@SystemStage
 class PipelinedRingTest {
     private static final int TOKENS = 60;
     private static final int EMBEDDING_SCALE = 20;

@@ -3,6 +3,7 @@ package coop.sahkar.worker.prompt;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Problem;
+import coop.sahkar.testing.SystemStage;
 import java.time.LocalDateTime;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -294,6 +295,7 @@ final class ChatTemplateTest {
                 "{% set x = 'xxxxxxxxxxxxxxxx' %}{% for a in range(99) %}{% set x = x ~ x %}{% endfor %}{{ x }}",
                 "{{ range(999999999) }}",
             })
+    @SystemStage
     void runawayTemplatesAreStopped(String source) {
         assertThat(ChatTemplate.of(source, "<s>", "</s>").check()).isPresent();
     }

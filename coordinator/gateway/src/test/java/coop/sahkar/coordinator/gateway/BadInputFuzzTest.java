@@ -7,6 +7,7 @@ import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.net.http.HttpRequest;
 import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
@@ -25,6 +26,7 @@ import tools.jackson.databind.node.ObjectNode;
  * random bytes. The result must be a success or a well-formed client error, never a 5xx.
  */
 @StricterInCampaign
+@SystemStage
 class BadInputFuzzTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int BYTE_ROUNDS = CAMPAIGN ? 6_000 : 150;

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.testing.StricterInCampaign;
+import coop.sahkar.testing.SystemStage;
 import java.net.InetAddress;
 import java.net.http.HttpRequest;
 import java.util.ArrayList;
@@ -24,6 +25,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * and a retry after {@code Retry-After} succeeds.
  */
 @StricterInCampaign
+@SystemStage
 class RateLimitAccuracyTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
     private static final int KEYS = CAMPAIGN ? 10 : 3;

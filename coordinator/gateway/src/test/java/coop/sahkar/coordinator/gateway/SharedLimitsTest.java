@@ -21,6 +21,7 @@ import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.TakeRequest;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
@@ -41,6 +42,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests that three coordinators with gateways enforce one shared rate limit. */
+@SystemStage
 class SharedLimitsTest {
 
     private static final int COORDINATORS = 3;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.deploy.server.network.LinkConditions;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.draft.Candidate;
 import java.util.ArrayList;
 import java.util.List;
@@ -14,6 +15,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** The emulation is deterministic, so its speeds are counts. */
+@SystemStage
 class EmulatedBenchTest {
     private static final EmulatedRing.Costs GPU = new EmulatedRing.Costs(17.5, 0.15, 5);
     private static final EmulatedRing.Costs CPU = new EmulatedRing.Costs(16, 14, 12);

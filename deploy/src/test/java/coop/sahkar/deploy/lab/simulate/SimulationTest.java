@@ -83,6 +83,7 @@ class SimulationTest {
     }
 
     @SeededTest(fixed = 8, campaign = 400)
+    @SystemStage
     void generationsLoseNoTokenUnderRepeatedFaults(int seed) {
         assertInvariantsHold(Scenario.rough(seed));
     }

@@ -2,10 +2,12 @@ package coop.sahkar.deploy.lab.simulate;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.SystemStage;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
 /** Simulates a few workers that each hold one shard of a model and have memory for another. */
+@SystemStage
 class SmallPoolTest {
     /** Not every seed yields such workers and loses one during a generation; this one does. */
     private static final long FIRST_SEED = 2;

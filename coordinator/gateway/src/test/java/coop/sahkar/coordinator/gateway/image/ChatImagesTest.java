@@ -26,6 +26,7 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.ImagePixels;
+import coop.sahkar.testing.SystemStage;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
@@ -45,6 +46,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Images in the requests of every API, up to what a head receives. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SystemStage
 class ChatImagesTest {
     private static final String CHAT = "/v1/chat/completions";
     private static final byte[] FILE = TestImages.resource("orientation-6.jpg");

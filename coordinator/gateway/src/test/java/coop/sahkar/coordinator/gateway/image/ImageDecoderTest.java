@@ -11,6 +11,7 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.gateway.image.ImageDecoder.Size;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RgbImage;
+import coop.sahkar.testing.SystemStage;
 import java.awt.image.BufferedImage;
 import java.awt.image.DataBuffer;
 import java.nio.ByteBuffer;
@@ -26,6 +27,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
+@SystemStage
 class ImageDecoderTest {
     private static final int[][] QUADRANTS = {
         {255, 0, 0}, {0, 255, 0}, {0, 0, 255}, {255, 255, 255}
