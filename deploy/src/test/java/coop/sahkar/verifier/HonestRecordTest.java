@@ -19,6 +19,7 @@ import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -63,6 +64,7 @@ class HonestRecordTest {
     @TempDir private Path folder = Path.of("");
 
     @Test
+    @SystemStage
     void randomHistoriesVerifyAndEveryEntryHasADescription() throws IOException {
         List<PoolState> states = new ArrayList<>(List.of(PoolState.EMPTY));
         for (int format = 1; format <= 8; format++) {

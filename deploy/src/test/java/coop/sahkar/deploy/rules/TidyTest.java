@@ -2,6 +2,7 @@ package coop.sahkar.deploy.rules;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -14,6 +15,7 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
 /** Style rules that the compiler does not check. The limits are documented in CONTRIBUTING.md. */
+@SystemStage
 class TidyTest {
     private static final int MAX_METHOD_LINES = 60;
 

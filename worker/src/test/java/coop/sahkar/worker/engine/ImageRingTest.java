@@ -6,6 +6,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.testing.SeededTest;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationStart;
@@ -178,6 +179,7 @@ class ImageRingTest {
     }
 
     @Test
+    @SystemStage
     void killsAndLostFramesInTheMiddleOfAnImageChangeNoToken() {
         int killsInAnImage = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
@@ -190,7 +192,7 @@ class ImageRingTest {
         assertThat(killsInAnImage).isGreaterThan(SEEDS / 5);
     }
 
-    @SeededTest(campaign = 3_000)
+    @SeededTest(fixed = 20, campaign = 3_000)
     void anySeedPasses(int seed) {
         runScenario(seed);
     }

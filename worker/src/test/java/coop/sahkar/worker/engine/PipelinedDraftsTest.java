@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.SeededTest;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationEnd;
@@ -171,6 +172,7 @@ class PipelinedDraftsTest {
      * trees.
      */
     @Test
+    @SystemStage
     void lostLateAndDuplicatedMessagesChangeNoToken() {
         long recoveries = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
@@ -186,7 +188,7 @@ class PipelinedDraftsTest {
         assertThat(recoveries).isPositive();
     }
 
-    @SeededTest(campaign = 5_000)
+    @SeededTest(fixed = 20, campaign = 5_000)
     void anySeedPasses(int seed) {
         runScenario(seed);
     }

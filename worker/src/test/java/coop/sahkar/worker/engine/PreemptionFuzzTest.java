@@ -7,6 +7,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.testing.SeededTest;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.GenerationStartFixture;
@@ -94,6 +95,7 @@ class PreemptionFuzzTest {
     }
 
     @Test
+    @SystemStage
     void everyResponseFinishesWithTheTokensOfTheWholeModel() {
         int pauses = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
@@ -106,7 +108,7 @@ class PreemptionFuzzTest {
         assertThat(pauses).isGreaterThan(SEEDS);
     }
 
-    @SeededTest(campaign = 1_000)
+    @SeededTest(fixed = 4, campaign = 1_000)
     void anySeedPasses(int seed) {
         runScenario(seed);
     }

@@ -7,6 +7,7 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.testing.SeededTest;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.GenerationRingTest;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -58,6 +59,7 @@ class RepairFuzzTest {
     private final Set<String> faultedWorkers = new LinkedHashSet<>();
 
     @Test
+    @SystemStage
     void committedTokensAreAlwaysThoseOfTheWholeModel() {
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
@@ -72,7 +74,7 @@ class RepairFuzzTest {
         assertThat(draftWaits).as("waits for draft tokens").isPositive();
     }
 
-    @SeededTest(campaign = 6_000)
+    @SeededTest(fixed = 20, campaign = 6_000)
     void anySeedPasses(int seed) {
         runScenario(seed);
     }

@@ -6,6 +6,7 @@ import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.testing.SeededTest;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.boundarylog.PrivateFile;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
@@ -56,6 +57,7 @@ class TurnsFuzzTest {
     }
 
     @Test
+    @SystemStage
     void eachTurnsTokensAreThoseOfTheWholeModel() {
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
@@ -66,7 +68,7 @@ class TurnsFuzzTest {
         }
     }
 
-    @SeededTest(campaign = 4_000)
+    @SeededTest(fixed = 20, campaign = 4_000)
     void anySeedPasses(int seed) {
         runScenario(seed);
     }
