@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import coop.sahkar.deploy.docs.Example;
 import coop.sahkar.deploy.docs.Page;
 import coop.sahkar.proto.v1.ShardState;
-import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.net.URL;
@@ -15,6 +14,8 @@ import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -34,8 +35,8 @@ import org.junit.jupiter.api.io.TempDir;
  * Runs the pool of the distribution's compose file, three coordinators and three workers, and
  * injects faults during responses.
  *
- * <p>Memory fixes the layout: two workers have room for one of the two shards each, and the third
- * for both. Any one worker can therefore fail without a shard having to move.
+ * <p>Each worker has room for one of the model's two shards. Whatever the planner picks, a route
+ * then crosses the network, and one of its two stages has a replica. The faults hit that stage.
  *
  * <p>A generation does not wait for its client, so the workers have the lowest upload limit. A
  * token's hidden state is 1 KB, which leaves about nine seconds for a fault on any machine. Each
@@ -55,10 +56,6 @@ class ContainerIT {
             """;
     private static final List<String> COORDINATORS =
             List.of("coordinator-1", "coordinator-2", "coordinator-3");
-    private static final Map<String, Integer> SHARDS_PER_WORKER =
-            Map.of("worker-1", 1, "worker-2", 1, "worker-3", 2);
-    private static final int HEAD = 0;
-    private static final int TAIL = 1;
     private static final Map<String, String> ENVIRONMENT =
             Map.of(
                     "SAHKAR_TIMEOUT_FACTOR", "10",
@@ -83,12 +80,10 @@ class ContainerIT {
         for (String id : COORDINATORS) {
             coordinators.add(new ContainerCoordinator(scratch, containers, id, COORDINATORS));
         }
-        startWorker("worker-1", "--memory", TestPool.ONE_SHARD_MEMORY);
-        startWorker("worker-2", "--memory", TestPool.ONE_SHARD_MEMORY);
+        startWorker("worker-1");
+        startWorker("worker-2");
         ContainerCoordinator first = coordinators.getFirst();
         first.awaitFeatures();
-        // A cached prefix could attract both stages to worker-3, where no upload limit applies.
-        containers.exec(first.id(), "sahkar", "policy", "set", "pool.resting_session_millis=0");
         coordinators.forEach(coordinator -> coordinator.awaitPresent(2));
         assertThat(containers.runToCompletion("publish", "--min-stages", "2", MODEL))
                 .contains("Published");
@@ -96,13 +91,12 @@ class ContainerIT {
         baseline = Questions.steadyText(scratch);
         String model = first.status().getModels(0).getModelId();
         coordinators.forEach(coordinator -> coordinator.awaitServed(model));
-        awaitLayout();
     }
 
-    private void startWorker(String id, String... more) throws IOException {
-        List<String> options = new ArrayList<>(List.of(more));
-        options.addAll(List.of("--id", id, "--speed", Long.toString(Pool.WORKER_SPEED)));
-        containers.start("worker", id, options.toArray(String[]::new));
+    private void startWorker(String id) throws IOException {
+        String speed = Long.toString(Pool.WORKER_SPEED);
+        containers.start(
+                "worker", id, "--id", id, "--memory", TestPool.ONE_SHARD_MEMORY, "--speed", speed);
     }
 
     @AfterAll
@@ -126,24 +120,25 @@ class ContainerIT {
     @Test
     @Order(2)
     void aResponseSurvivesAKilledWorker() throws Exception {
-        assertRepaired(HEAD, containers::kill, containers::restart);
+        assertRepaired(containers::kill, containers::restart);
     }
 
     @Test
     @Order(3)
     void aResponseSurvivesAPausedWorker() throws Exception {
-        assertRepaired(TAIL, containers::pause, containers::unpause);
+        assertRepaired(containers::pause, containers::unpause);
     }
 
     @Test
     @Order(4)
     void aResponseSurvivesADisconnectedWorker() throws Exception {
-        assertRepaired(TAIL, containers::disconnect, containers::reconnect);
+        assertRepaired(containers::disconnect, containers::reconnect);
     }
 
     @Test
     @Order(5)
     void aResponseSurvivesAKilledLeader() throws Exception {
+        var _ = awaitReplicas();
         ContainerCoordinator leader = awaitLeader(coordinators);
         List<ContainerCoordinator> followers = new ArrayList<>(coordinators);
         followers.remove(leader);
@@ -179,7 +174,7 @@ class ContainerIT {
     @Test
     @Order(7)
     void aWorkerStopsCleanly() {
-        assertThat(containers.stop("worker-1")).as(containers::logs).isZero();
+        assertThat(containers.stop(awaitReplicas().getFirst())).as(containers::logs).isZero();
         awaitCompletion(coordinators.getFirst());
     }
 
@@ -226,17 +221,17 @@ class ContainerIT {
     }
 
     /** Injects a fault into one stage's container, and undoes it only after the response. */
-    private void assertRepaired(int stage, Consumer<String> fault, Consumer<String> undo)
-            throws Exception {
+    private void assertRepaired(Consumer<String> fault, Consumer<String> undo) throws Exception {
+        List<String> replicas = awaitReplicas();
         long startNanos = System.nanoTime();
         FaultedGeneration generation =
                 FaultedGeneration.run(
                         coordinators.getFirst(),
                         route -> {
                             assertThat(route).hasSize(2).doesNotHaveDuplicates();
-                            fault.accept(route.get(stage));
+                            fault.accept(replicatedStage(route, replicas));
                         });
-        String worker = generation.route().get(stage);
+        String worker = replicatedStage(generation.route(), replicas);
         undo.accept(worker);
 
         assertThat(generation.text()).isEqualTo(baseline);
@@ -246,35 +241,45 @@ class ContainerIT {
                 .filteredOn(repair -> repair.getAgoMillis() <= millisSince(startNanos))
                 .as("a repair without %s", worker)
                 .anyMatch(repair -> repair.getLostWorkersList().contains(worker));
-        awaitLayout();
     }
 
-    /** Waits until every coordinator has new reports from all workers, which show the layout. */
-    private void awaitLayout() {
+    private static String replicatedStage(List<String> route, List<String> replicas) {
+        return route.stream().filter(replicas::contains).findFirst().orElseThrow();
+    }
+
+    /**
+     * Waits until all three workers have reported anew to every coordinator that they serve, and
+     * returns the two that serve the same shard.
+     */
+    private List<String> awaitReplicas() {
         long startNanos = System.nanoTime();
+        List<List<String>> holders = new ArrayList<>();
         for (ContainerCoordinator coordinator : coordinators) {
             coordinator.awaitPlacement(
-                    "the layout at " + coordinator.id(),
-                    () ->
-                            shardsPerWorker(coordinator, millisSince(startNanos))
-                                    .equals(SHARDS_PER_WORKER));
-            coordinator.awaitSpares();
+                    "two shards and a replica at " + coordinator.id(),
+                    () -> {
+                        holders.clear();
+                        holders.addAll(workersByShard(coordinator, millisSince(startNanos)));
+                        holders.sort(Comparator.comparingInt(List::size));
+                        return holders.stream().map(List::size).toList().equals(List.of(1, 2));
+                    });
         }
+        return holders.getLast();
     }
 
     /** Leaves out workers with an older report, and those that load or unload a shard. */
-    private static Map<String, Integer> shardsPerWorker(Pool pool, long maxAgeMillis) {
+    private static Collection<List<String>> workersByShard(Pool pool, long maxAgeMillis) {
         return pool.status().getWorkersList().stream()
                 .filter(worker -> worker.getPresent() && worker.getSilentMillis() < maxAgeMillis)
-                .filter(worker -> worker.getShardsCount() == worker.getAssignedCount())
-                .filter(worker ->
-                        worker.getShardsList().stream()
-                                .allMatch(shard ->
-                                        shard.getState() == ShardState.SHARD_STATE_SERVING))
+                .filter(worker -> worker.getShardsCount() == 1 && worker.getAssignedCount() == 1)
+                .filter(worker -> worker.getShards(0).getState() == ShardState.SHARD_STATE_SERVING)
                 .collect(
-                        Collectors.toMap(
-                                worker -> worker.getHello().getWorkerId(),
-                                WorkerStatus::getShardsCount));
+                        Collectors.groupingBy(
+                                worker -> worker.getShards(0).getSpan(),
+                                Collectors.mapping(
+                                        worker -> worker.getHello().getWorkerId(),
+                                        Collectors.toList())))
+                .values();
     }
 
     private static long millisSince(long startNanos) {
