@@ -18,8 +18,8 @@ import org.junit.jupiter.api.extension.TestTemplateInvocationContextProvider;
 
 /** Selects the seeds of a {@link SeededTest}. */
 final class SeedProvider implements TestTemplateInvocationContextProvider {
-    /** A fault that most seeds find would otherwise be reported thousands of times. */
-    static final int MAX_FAILURES = 5;
+    /** Ends a test that most seeds fail. It must exceed the known failures of any one test. */
+    static final int MAX_FAILURES = 10;
 
     /** Bounds the size of a test's report. */
     private static final int MAX_FRESH_SEEDS = 20_000;

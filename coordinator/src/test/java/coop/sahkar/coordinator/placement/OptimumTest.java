@@ -8,6 +8,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -27,33 +28,37 @@ class OptimumTest {
 
     private static final double MIN_SHARE = 0.9;
 
-    @ParameterizedTest
-    @CsvSource({"1,2,5", "1,3,4", "1,4,3", "2,2,3", "2,3,2"})
-    void servesEveryModelThatFitsAndTheFirstNearlyAsFastAsPossible(
-            int models, int workers, int units) {
-        for (int seed = 0; seed < SEEDS; seed++) {
-            PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
-            ExhaustivePlacements all = new ExhaustivePlacements(input);
-            Plan plan = converge(input, new long[1]);
-            List<List<AssignedShard>> planned = all.of(plan.assignments());
-            double speed = all.chatSpeed(planned);
-            double[] best = {0};
-            int[] redundant = {0};
-            all.forEach(p -> {
-                best[0] = Math.max(best[0], all.chatSpeed(p));
-                if (models == 1 && all.chatSpeed(p) == speed) {
-                    redundant[0] = Math.max(redundant[0], all.redundant(p));
-                }
-            });
+    @SeededTest(fixed = 20, campaign = 300)
+    void servesEveryModelThatFitsAndTheFirstNearlyAsFastAsPossible(int seed) {
+        assertNearlyOptimal(seed, 1, 2, 5);
+        assertNearlyOptimal(seed, 1, 3, 4);
+        assertNearlyOptimal(seed, 1, 4, 3);
+        assertNearlyOptimal(seed, 2, 2, 3);
+        assertNearlyOptimal(seed, 2, 3, 2);
+    }
 
-            assertThat(plan.shortfalls().isEmpty()).as("seed %d", seed).isEqualTo(best[0] > 0);
-            assertThat(speed)
-                    .as("seed %d: %s", seed, plan)
-                    .isGreaterThanOrEqualTo(MIN_SHARE * best[0]);
-            assertThat(all.redundant(planned))
-                    .as("seed %d: %s", seed, plan)
-                    .isGreaterThanOrEqualTo(redundant[0]);
-        }
+    private static void assertNearlyOptimal(int seed, int models, int workers, int units) {
+        PlanInput input = pool(new Random(seed * 31L + workers), models, workers, units);
+        ExhaustivePlacements all = new ExhaustivePlacements(input);
+        Plan plan = converge(input, new long[1]);
+        List<List<AssignedShard>> planned = all.of(plan.assignments());
+        double speed = all.chatSpeed(planned);
+        double[] best = {0};
+        int[] redundant = {0};
+        all.forEach(p -> {
+            best[0] = Math.max(best[0], all.chatSpeed(p));
+            if (models == 1 && all.chatSpeed(p) == speed) {
+                redundant[0] = Math.max(redundant[0], all.redundant(p));
+            }
+        });
+
+        assertThat(plan.shortfalls().isEmpty())
+                .as("all are served: %s", plan)
+                .isEqualTo(best[0] > 0);
+        assertThat(speed).as("speed of %s", plan).isGreaterThanOrEqualTo(MIN_SHARE * best[0]);
+        assertThat(all.redundant(planned))
+                .as("spares of %s", plan)
+                .isGreaterThanOrEqualTo(redundant[0]);
     }
 
     @ParameterizedTest
