@@ -1,11 +1,15 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.Sets;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -16,9 +20,10 @@ import java.util.stream.Collectors;
 
 /**
  * Postpones the part of a plan that would unload a shard in use, since its sessions would have to
- * be recomputed elsewhere. To the planner, that worker is merely slow to follow. Nothing is
- * postponed while a worker leaves, or while a planned model is not served, unless its long chats
- * wait for a worker to return from an outage. Soft state.
+ * be recomputed elsewhere. To the planner, that worker is merely slow to follow. A reload stops its
+ * model until the whole new chain serves, so its workers wait together. Nothing is postponed while
+ * a worker leaves, or while a planned model is not served, unless its long chats wait for a worker
+ * to return from an outage. Soft state.
  */
 final class BusyShards {
     /** A pool that is never idle still gets its better placement after this time. */
@@ -53,6 +58,7 @@ final class BusyShards {
             return next;
         }
         long now = snapshot.nowMillis();
+        Set<String> waiting = new TreeSet<>();
         for (PlanWorker worker : input.workers()) {
             List<AssignedShard> current = input.current().of(worker.id());
             WorkerPresence presence = snapshot.presence().get(worker.id());
@@ -62,8 +68,7 @@ final class BusyShards {
                             .allMatch(s -> worker.serves(s) && models.contains(s.modelId()))) {
                 continue;
             }
-            List<ShardStatus> unloaded =
-                    unloaded(presence, current, next.getOrDefault(worker.id(), List.of()));
+            List<ShardStatus> unloaded = unloaded(presence, current, plan.of(worker.id()));
             if (unloaded.isEmpty()) {
                 continue;
             }
@@ -72,13 +77,63 @@ final class BusyShards {
             delays.put(worker.id(), running ? new Delay(delay.sinceMillis(), now) : delay);
             boolean betweenTurns =
                     now - delay.busyAtMillis() < IDLE_MILLIS
-                            && !growsCache(current, next.getOrDefault(worker.id(), List.of()))
+                            && !growsCache(current, plan.of(worker.id()))
                             && unloaded.stream().anyMatch(BusyShards::holdsLongChat);
             if ((running || betweenTurns) && now - delay.sinceMillis() < MAX_DELAY_MILLIS) {
-                next.put(worker.id(), current);
+                waiting.add(worker.id());
+            }
+        }
+        addReloadPartners(waiting, plan, models, input);
+        for (PlanWorker worker : input.workers()) {
+            if (waiting.contains(worker.id())) {
+                List<AssignedShard> kept =
+                        input.current().of(worker.id()).stream()
+                                .filter(shard ->
+                                        plan.of(worker.id()).contains(shard)
+                                                || (worker.serves(shard)
+                                                        && models.contains(shard.modelId())))
+                                .toList();
+                next.compute(worker.id(), (_, _) -> kept.isEmpty() ? null : kept);
             }
         }
         return next;
+    }
+
+    /** Adds the workers that share a reload with a waiting one, and so on for their reloads. */
+    private static void addReloadPartners(
+            Set<String> waiting, Plan plan, Set<String> models, PlanInput input) {
+        if (waiting.isEmpty()) {
+            return;
+        }
+        Map<String, Set<String>> changedWorkers = new TreeMap<>();
+        List<PlanWorker> meanwhile = new ArrayList<>();
+        for (PlanWorker worker : input.workers()) {
+            Set<AssignedShard> current = new LinkedHashSet<>(input.current().of(worker.id()));
+            Set<AssignedShard> planned = new LinkedHashSet<>(plan.of(worker.id()));
+            for (AssignedShard shard : Sets.symmetricDifference(current, planned)) {
+                changedWorkers
+                        .computeIfAbsent(shard.modelId(), _ -> new TreeSet<>())
+                        .add(worker.id());
+            }
+            meanwhile.add(
+                    worker.serving(worker.serving().stream().filter(planned::contains).toList()));
+        }
+        PlanInput during = input.withWorkers(meanwhile);
+        List<Set<String>> reloads =
+                input.models().stream()
+                        .filter(model ->
+                                models.contains(model.id())
+                                        && changedWorkers.containsKey(model.id())
+                                        && input.isServed(model)
+                                        && !during.isServed(model))
+                        .map(model -> changedWorkers.getOrDefault(model.id(), Set.of()))
+                        .toList();
+        for (boolean added = true; added; ) {
+            added = false;
+            for (Set<String> workers : reloads) {
+                added |= !Collections.disjoint(waiting, workers) && waiting.addAll(workers);
+            }
+        }
     }
 
     /** Forgets the delays, because the plan is active. */

@@ -42,6 +42,10 @@ public record Plan(
         this(assignments, shortfalls, new TreeMap<>(), new TreeMap<>());
     }
 
+    List<AssignedShard> of(String workerId) {
+        return assignments.getOrDefault(workerId, List.of());
+    }
+
     Plan withAssignments(SortedMap<String, List<AssignedShard>> others) {
         return new Plan(others, shortfalls, prefetches, shortContexts);
     }

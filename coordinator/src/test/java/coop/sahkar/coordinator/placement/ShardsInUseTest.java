@@ -130,18 +130,42 @@ class ShardsInUseTest {
                             models,
                             Map.of("a", serving(ALL, 0, 0), "c", half.apply(second)),
                             second);
-            PlanInput input =
-                    new PlanInputBuilder()
-                            .build(
-                                    snapshot,
-                                    List.copyOf(snapshot.presence().values()),
-                                    new ReportHistory());
-            if (busy.postpone(new Plan(planned, new TreeMap<>()), input, snapshot)
-                    .equals(planned)) {
+            if (postpone(busy, planned, snapshot).equals(planned)) {
                 return second;
             }
         }
         return NEVER;
+    }
+
+    private static Map<String, List<AssignedShard>> postpone(
+            BusyShards busy, Map<String, List<AssignedShard>> planned, PlacementSnapshot snapshot) {
+        PlanInput input =
+                new PlanInputBuilder()
+                        .build(
+                                snapshot,
+                                List.copyOf(snapshot.presence().values()),
+                                new ReportHistory());
+        return busy.postpone(new Plan(new TreeMap<>(planned), new TreeMap<>()), input, snapshot);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 0, true", "1, 0, false", "0, 1, false"})
+    void theWorkersOfAReloadWaitTogether(int headSessions, int tailSessions, boolean reloads) {
+        PlacementSnapshot snapshot =
+                snapshot(
+                        Policy.DEFAULT,
+                        List.of(model(AGENTS, true, ModelUsage.NONE)),
+                        Map.of(
+                                "a", serving(new Span(0, 3), headSessions, 0),
+                                "b", serving(new Span(3, 6), tailSessions, 0)),
+                        0);
+        Map<String, List<AssignedShard>> planned =
+                Map.of(
+                        "a", List.of(new AssignedShard(AGENTS.id(), new Span(0, 4), CELLS)),
+                        "b", List.of(new AssignedShard(AGENTS.id(), new Span(4, 6), CELLS)));
+
+        assertThat(postpone(new BusyShards(), planned, snapshot))
+                .isEqualTo(reloads ? planned : snapshot.state().placement().assignments());
     }
 
     @ParameterizedTest
