@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.Collections2;
+import com.google.common.collect.Sets;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
@@ -27,9 +29,13 @@ import org.jspecify.annotations.Nullable;
  * Searches for the cheapest chain over a range of layers. A candidate is an order of workers, which
  * {@link LayerSplitter} splits exactly. The search starts from the most efficient workers of each
  * region, from the largest ones and from the shards on disks, and then climbs: it drops, replaces,
- * inserts and reorders workers while that lowers the cost. Deterministic and bounded.
+ * inserts and reorders workers while that lowers the cost. Among a few workers, it also tries every
+ * order. Deterministic and bounded.
  */
 final class ChainFinder {
+    /** A climb among so few workers often has no step that fits, and they have only 64 orders. */
+    static final int MAX_EXHAUSTIVE_WORKERS = 4;
+
     /** Of a large pool, this many of the fastest workers are considered, and the largest. */
     private static final int MAX_FASTEST = 128;
 
@@ -120,11 +126,23 @@ final class ChainFinder {
                                 start.split().chain() == null
                                         ? 0
                                         : Math.round(start.split().chain().cost())));
-        return starts.stream()
-                .limit(workers.size() <= SMALL_POOL_WORKERS ? starts.size() : LARGE_POOL_CLIMBS)
-                .map(start -> climb(start, largest))
+        int climbs = workers.size() <= SMALL_POOL_WORKERS ? starts.size() : LARGE_POOL_CLIMBS;
+        return Stream.concat(
+                        starts.stream().limit(climbs).map(start -> climb(start, largest)),
+                        exhaustiveOrders().stream().map(this::split))
                 .reduce((best, next) -> next.isBetterThan(best) ? next : best)
                 .map(LayerSplitter.Split::chain);
+    }
+
+    /** Returns every order of an allowed length; none if there are too many workers. */
+    private List<List<WorkerAllocation>> exhaustiveOrders() {
+        if (workers.size() > MAX_EXHAUSTIVE_WORKERS) {
+            return List.of();
+        }
+        return Sets.powerSet(new LinkedHashSet<>(workers)).stream()
+                .filter(chosen -> chosen.size() >= minStages && chosen.size() <= maxStages)
+                .flatMap(chosen -> Collections2.permutations(chosen).stream())
+                .toList();
     }
 
     private static List<WorkerAllocation> sorted(
