@@ -319,7 +319,7 @@ final class ChainPlanner {
                             case NO_ROOM -> grows && model.spec().hasSource();
                             case UNSUPPORTED -> false;
                         };
-        if (allowed && !prefetches.add(model.primary())) {
+        if (allowed && !prefetches.add(model.primary()) && model.mayReload()) {
             model.setTransition(losesWorker ? Transition.HANDOVER : Transition.RELOAD);
             return;
         }
@@ -406,6 +406,14 @@ final class ChainPlanner {
 
     private int contextCells(ModelAllocation model) {
         return model.spec().contextPositions(input.kvPositions());
+    }
+
+    /** Returns the time of a token's round trip on the primary chain. */
+    double tokenNanos(ModelAllocation model) {
+        double compute = computeNanos(model);
+        return compute
+                + new StageCosts(model, model.kvCells(), input.distances(), compute, Purpose.SERVE)
+                        .hopNanos(stages(model.primary()));
     }
 
     private static double computeNanos(ModelAllocation model) {

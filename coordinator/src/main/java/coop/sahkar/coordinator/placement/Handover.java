@@ -54,10 +54,21 @@ final class Handover {
             int initial = Redundancy.criticalWorkers(model.blockCount(), all);
             int after = Redundancy.criticalWorkers(model.blockCount(), target);
             maxCriticalWorkers = Math.min(ANY_CHAIN, Math.max(initial, after));
-            if (!withFittingTargets(stillNeeded(outgoing, retained)).containsAll(target)) {
+            List<PlannedShard> needed = stillNeeded(outgoing, retained);
+            if (!withFittingTargets(needed).containsAll(target) || blocksReload(needed)) {
                 maxCriticalWorkers = ANY_CHAIN;
             }
         }
+    }
+
+    /** True if these outgoing shards hold memory that another model's reload needs. */
+    private static boolean blocksReload(List<PlannedShard> needed) {
+        return needed.stream()
+                .flatMap(shard -> shard.worker().shards().stream())
+                .anyMatch(other ->
+                        other.model().transition() == ModelAllocation.Transition.RELOAD
+                                && !other.isSpare()
+                                && !fits(other, needed));
     }
 
     /**
@@ -165,7 +176,8 @@ final class Handover {
         for (PlannedShard retainedShard : needed) {
             if (retainedShard.worker() == shard.worker()) {
                 free -= retainedShard.memoryBytes();
-                if (retainedShard.span().equals(shard.span())) {
+                if (retainedShard.model() == shard.model()
+                        && retainedShard.span().equals(shard.span())) {
                     return false;
                 }
             }

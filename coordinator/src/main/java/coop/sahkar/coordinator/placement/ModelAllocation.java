@@ -21,7 +21,7 @@ final class ModelAllocation {
     enum Transition {
         /** The old shards serve until the new ones do. */
         HANDOVER,
-        /** The shards stay as they are, while downloads run or an absent worker is awaited. */
+        /** The shards stay as they are, and wait for downloads, an absent worker or memory. */
         POSTPONED,
         /** The new shards replace the old ones at once, because memory does not hold both. */
         RELOAD
@@ -29,6 +29,7 @@ final class ModelAllocation {
 
     private final PlanModel spec;
     private final SpanCosts costs;
+    private final PlanConstraints constraints;
     private final boolean[] served;
 
     /** By layer, whether a live worker has its weights, loaded or on disk. */
@@ -42,14 +43,18 @@ final class ModelAllocation {
 
     private int primaryCells;
 
-    private boolean requiresImageSupport;
     private PlanModel.Absence absence;
     private long missingBytes;
     private List<PlannedShard> primary = List.of();
     private Transition transition = Transition.HANDOVER;
 
     ModelAllocation(PlanModel spec, List<KvMode> modes) {
+        this(spec, modes, PlanConstraints.NONE);
+    }
+
+    ModelAllocation(PlanModel spec, List<KvMode> modes, PlanConstraints constraints) {
         this.spec = spec;
+        this.constraints = constraints;
         this.absence = spec.absence();
         this.costs = new SpanCosts(spec, modes);
         this.served = new boolean[blockCount()];
@@ -64,13 +69,16 @@ final class ModelAllocation {
         return spec;
     }
 
-    /** Restricts the model to workers that can serve requests with images. */
-    void requireImageSupport() {
-        requiresImageSupport = true;
+    boolean requiresImageSupport() {
+        return constraints.imageModels().contains(id());
     }
 
-    boolean requiresImageSupport() {
-        return requiresImageSupport;
+    boolean mayReload() {
+        return !constraints.blockedReloads().contains(id());
+    }
+
+    long memoryLimit(WorkerAllocation worker) {
+        return constraints.memoryLimit(id(), worker.id());
     }
 
     /** True if the model has a projector and a chain, but no chain for requests with images. */

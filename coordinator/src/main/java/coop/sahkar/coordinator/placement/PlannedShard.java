@@ -46,6 +46,11 @@ final class PlannedShard {
         return tokenNanos;
     }
 
+    /** True if the active placement does not have it. */
+    boolean isNew() {
+        return !model.wasAssigned(worker, span, kvCells);
+    }
+
     /** True if its worker reports serving it. */
     boolean isServing() {
         return worker.serves(this);

@@ -8,12 +8,16 @@ import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.PriorityQueue;
+import java.util.Queue;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,7 +63,11 @@ public final class Planner {
     /** The number of successor plans checked for a cycle back to the active placement. */
     private static final int MAX_LOOKAHEAD = 8;
 
+    /** The number of plans that may be tried to make room for a model that was left out. */
+    private static final int MAX_PACKING_PLANS = 32;
+
     private final PlanInput input;
+    private final PlanConstraints constraints;
     private final Prefetches prefetches;
     private final ChainPlanner chains;
     private final WorkerRoster roster;
@@ -73,13 +81,14 @@ public final class Planner {
     /** Whether a model cannot move to workers that serve images without downtime. */
     private boolean interruptsService;
 
-    private Planner(PlanInput input) {
+    private Planner(PlanInput input, PlanConstraints constraints) {
         this.input = input;
+        this.constraints = constraints;
         this.prefetches = new Prefetches(input);
         this.roster = new WorkerRoster(input);
         this.chains = new ChainPlanner(input, roster.all(), prefetches);
         List<KvMode> modes = input.kvModes();
-        input.models().forEach(model -> models.add(new ModelAllocation(model, modes)));
+        input.models().forEach(model -> models.add(new ModelAllocation(model, modes, constraints)));
         models.stream()
                 .sorted(Comparator.comparing(ModelAllocation::id))
                 .forEach(allocation -> byId.put(allocation.id(), allocation));
@@ -143,7 +152,7 @@ public final class Planner {
 
     /** Returns the models by id, each with the primary chain that it has in the end. */
     static Map<String, ModelAllocation> foresee(PlanInput input) {
-        Planner planner = new Planner(input.withoutDrafts());
+        Planner planner = new Planner(input.withoutDrafts(), PlanConstraints.NONE);
         planner.placeChains(_ -> ChainPlanner.Mode.FORESEE);
         boolean failed = input.workers().stream().anyMatch(worker -> !worker.failed().isEmpty());
         return failed && !planner.models.stream().allMatch(ModelAllocation::isCovered)
@@ -174,28 +183,46 @@ public final class Planner {
     }
 
     /**
-     * Plans again with the models that found no room first, in case the others then fit around
-     * them.
+     * Searches for a plan that also serves the models that found no room, and slows the others
+     * least. One candidate places those models first. In a small pool, a candidate that still
+     * leaves one out branches: some new shard of the other models has to be smaller.
      */
     private static Attempt preferMoreModels(Attempt usual) {
         PlanInput input = usual.planner.input;
+        Set<String> leftOut = usual.plan.shortfalls().keySet();
         List<PlanModel> reordered =
                 input.models().stream()
-                        .sorted(
-                                Comparator.comparing(
-                                        model -> !usual.plan.shortfalls().containsKey(model.id())))
+                        .sorted(Comparator.comparing(model -> !leftOut.contains(model.id())))
                         .toList();
         if (reordered.equals(input.models())) {
             return usual;
         }
-        Attempt other = Attempt.of(input.withModels(reordered));
-        boolean better =
-                other.plan.shortfalls().isEmpty()
-                        && usual.plan
-                                .shortfalls()
-                                .keySet()
-                                .containsAll(other.plan.shortContexts().keySet());
-        return better ? other : usual;
+        Queue<Attempt> candidates =
+                new PriorityQueue<>(
+                        Comparator.comparingDouble(attempt -> attempt.tokenNanosWithout(leftOut)));
+        candidates.add(Attempt.of(input.withModels(reordered)));
+        candidates.add(usual);
+        int budget =
+                input.workers().size() <= ChainFinder.MAX_EXHAUSTIVE_WORKERS
+                        ? MAX_PACKING_PLANS
+                        : 0;
+        Set<PlanConstraints> tried = new LinkedHashSet<>();
+        while (!candidates.isEmpty()) {
+            Attempt best = candidates.remove();
+            if (!leftOut.containsAll(best.plan.shortfalls().keySet())
+                    || !leftOut.containsAll(best.plan.shortContexts().keySet())) {
+                continue;
+            }
+            if (best.plan.shortfalls().isEmpty()) {
+                return best;
+            }
+            for (PlanConstraints branch : best.branchesWithout(leftOut)) {
+                if (tried.size() < budget && tried.add(branch)) {
+                    candidates.add(Attempt.of(input, branch));
+                }
+            }
+        }
+        return usual;
     }
 
     /** Plans again with only capable workers for each model that has no chain for images. */
@@ -206,30 +233,53 @@ public final class Planner {
             return best;
         }
         for (String modelId : usual.planner.lackingImageChain) {
-            Planner planner = new Planner(usual.planner.input);
-            Planner previous = best.planner;
-            planner.models.stream()
-                    .filter(model ->
-                            model.id().equals(modelId) || previous.requiresImageSupport(model.id()))
-                    .forEach(ModelAllocation::requireImageSupport);
-            Plan plan = planner.plan();
-            if (!planner.interruptsService
-                    && usual.plan.shortfalls().keySet().containsAll(plan.shortfalls().keySet())) {
-                best = new Attempt(planner, plan);
+            Attempt other =
+                    Attempt.of(
+                            usual.planner.input, best.planner.constraints.requiringImages(modelId));
+            if (!other.planner.interruptsService
+                    && usual.plan
+                            .shortfalls()
+                            .keySet()
+                            .containsAll(other.plan.shortfalls().keySet())) {
+                best = other;
             }
         }
         return best;
     }
 
-    private boolean requiresImageSupport(String modelId) {
-        return Objects.requireNonNull(byId.get(modelId)).requiresImageSupport();
-    }
-
     /** A plan and the planner state that produced it. */
     private record Attempt(Planner planner, Plan plan) {
         static Attempt of(PlanInput input) {
-            Planner planner = new Planner(input);
-            return new Attempt(planner, planner.plan());
+            return of(input, PlanConstraints.NONE);
+        }
+
+        static Attempt of(PlanInput input, PlanConstraints constraints) {
+            Planner planner = new Planner(input, constraints);
+            Plan plan = planner.plan();
+            for (ModelAllocation model : planner.models) {
+                // A reload stops its model, so it must not start with a stage that was deferred.
+                if (model.transition() == RELOAD && !model.shards().containsAll(model.primary())) {
+                    return of(input, constraints.blockingReload(model.id()));
+                }
+            }
+            return new Attempt(planner, plan);
+        }
+
+        private Stream<ModelAllocation> modelsWithout(Set<String> ids) {
+            return planner.byId.values().stream().filter(model -> !ids.contains(model.id()));
+        }
+
+        double tokenNanosWithout(Set<String> ids) {
+            return modelsWithout(ids).mapToDouble(planner.chains::tokenNanos).sum();
+        }
+
+        /** Returns, for each new shard of a primary chain, the constraints that rule it out. */
+        List<PlanConstraints> branchesWithout(Set<String> ids) {
+            return modelsWithout(ids)
+                    .flatMap(model -> model.primary().stream())
+                    .filter(PlannedShard::isNew)
+                    .map(planner.constraints::excluding)
+                    .toList();
         }
 
         boolean isWorseThan(Attempt other) {
@@ -342,8 +392,7 @@ public final class Planner {
             return;
         }
         for (PlannedShard shard : List.copyOf(worker.shards()).reversed()) {
-            boolean wasAssigned = shard.model().initialShards().stream().anyMatch(shard::sameAs);
-            if (worker.freeBytes() < 0 && !wasAssigned) {
+            if (worker.freeBytes() < 0 && shard.isNew()) {
                 shard.model().remove(shard);
             }
         }

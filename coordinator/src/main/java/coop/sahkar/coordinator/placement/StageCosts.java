@@ -143,6 +143,7 @@ final class StageCosts {
         private final List<PlannedShard> own;
         private final long fixedBytes;
         private final long unusedBytes;
+        private final long maxBytes;
 
         private Offer(WorkerAllocation worker) {
             this.worker = worker;
@@ -156,12 +157,13 @@ final class StageCosts {
             this.fixedBytes = fixed.stream().mapToLong(PlannedShard::memoryBytes).sum();
             this.unusedBytes =
                     worker.freeBytes() + own.stream().mapToLong(PlannedShard::memoryBytes).sum();
+            this.maxBytes = purpose == Purpose.SPARE ? Long.MAX_VALUE : model.memoryLimit(worker);
         }
 
         long roomBytes() {
             return fixed.size() >= Limits.MAX_ASSIGNED_SHARDS
                     ? 0
-                    : worker.memoryBytes() - fixedBytes;
+                    : Math.min(maxBytes, worker.memoryBytes() - fixedBytes);
         }
 
         /** Returns its shard of this span, if that can stay as it is. */
