@@ -104,8 +104,9 @@ class MixedPoolsTest {
     void aPlanForAThousandDonorsTakesUnderASecond(PlanModel model) {
         List<PlanWorker> donors = RealSizeModels.mixed(1, 1000);
         PlannedPool pool = new PlannedPool(REGIONS, model);
-        double first = cpuSeconds(pool.input(donors));
-        pool.settle(donors);
+        PlanInput empty = pool.input(donors);
+        pool.settle(donors); // Also warms up the JIT, whichever tests ran before.
+        double first = cpuSeconds(empty);
         double afterLoss = cpuSeconds(pool.input(donors.subList(3, donors.size())));
 
         System.out.printf(
