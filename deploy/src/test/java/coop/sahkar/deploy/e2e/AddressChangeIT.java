@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.e2e;
 
-import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.server.demo.Distribution;
@@ -36,7 +35,7 @@ class AddressChangeIT {
             String whileRunning = network.changeAddress(DONOR);
             await().until(() ->
                     pool.statusOf(DONOR).getHello().getEndpoint().equals(whileRunning + ":7400"));
-            assertServes(pool, baseline);
+            pool.assertServes(baseline);
 
             donor.close();
             String whileStopped = network.changeAddress(DONOR);
@@ -44,13 +43,7 @@ class AddressChangeIT {
                     .awaitOutput("listens on " + whileStopped + " instead");
             await().until(() ->
                     pool.statusOf(DONOR).getHello().getEndpoint().equals(whileStopped + ":7400"));
-            assertServes(pool, baseline);
+            pool.assertServes(baseline);
         }
-    }
-
-    private static void assertServes(TestPool pool, String baseline) {
-        pool.awaitServed();
-        assertThat(pool.client().complete(Questions.steady(pool.model())).text())
-                .isEqualTo(baseline);
     }
 }

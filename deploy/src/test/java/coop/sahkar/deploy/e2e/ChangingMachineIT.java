@@ -59,18 +59,12 @@ class ChangingMachineIT {
         }
     }
 
-    private void assertServes() {
-        pool.awaitServed();
-        assertThat(pool.client().complete(Questions.steady(pool.model())).text())
-                .isEqualTo(baseline);
-    }
-
     @Test
     @Order(1)
     void aWrongOrJumpingClockAndASleepFailNoRequest() throws Exception {
         for (long hours : List.of(1L, -48L, 24 * 400L)) {
             donorClock.setOffset(hours * HOUR_SECONDS);
-            assertServes();
+            pool.assertServes(baseline);
         }
 
         pool.node(DONOR).signal("STOP");
@@ -79,7 +73,7 @@ class ChangingMachineIT {
         pool.node(DONOR).signal("CONT");
 
         pool.awaitPresent(1);
-        assertServes();
+        pool.assertServes(baseline);
     }
 
     @Test

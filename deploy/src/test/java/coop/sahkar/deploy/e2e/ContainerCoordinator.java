@@ -29,12 +29,7 @@ final class ContainerCoordinator extends Pool {
                         .distinct()
                         .map(name -> LOOPBACK + ":" + containers.gatewayPort(name))
                         .toList();
-        this.failoverClient =
-                InferenceClient.builder()
-                        .addresses(addresses)
-                        .key("")
-                        .time(TestDefaults.TIME)
-                        .build();
+        this.failoverClient = client(addresses, "");
     }
 
     String id() {

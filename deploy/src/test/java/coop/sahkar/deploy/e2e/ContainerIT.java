@@ -173,8 +173,18 @@ class ContainerIT {
 
     @Test
     @Order(7)
-    void aWorkerStopsCleanly() {
-        assertThat(containers.stop(awaitReplicas().getFirst())).as(containers::logs).isZero();
+    void aWorkerStopsCleanlyWithAndWithoutAReplica() {
+        String replicated = awaitReplicas().getFirst();
+        assertStopsCleanly(replicated);
+        containers.restart(replicated);
+
+        List<String> unreplicated = new ArrayList<>(List.of("worker-1", "worker-2", "worker-3"));
+        unreplicated.removeAll(awaitReplicas());
+        assertStopsCleanly(unreplicated.getFirst());
+    }
+
+    private void assertStopsCleanly(String worker) {
+        assertThat(containers.stop(worker)).as(containers::logs).isZero();
         awaitCompletion(coordinators.getFirst());
     }
 

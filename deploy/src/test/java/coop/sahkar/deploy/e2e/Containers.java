@@ -22,6 +22,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.function.Executable;
 import org.testcontainers.DockerClientFactory;
@@ -113,7 +114,7 @@ final class Containers implements AutoCloseable {
                     .withForcerm(true)
                     .withTags(Set.of(tag))
                     .start()
-                    .awaitImageId();
+                    .awaitImageId(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             cleanup.push(() -> docker.removeImageCmd(tag).exec());
         }
         assertThat(process.onExit().join().exitValue()).as("exit code of %s", command).isZero();
@@ -207,13 +208,9 @@ final class Containers implements AutoCloseable {
     /** Runs a coordinator's Docker health check once. */
     void checkHealth(String service) throws IOException, InterruptedException {
         Map<?, ?> check = (Map<?, ?>) service(service).getOrDefault("healthcheck", Map.of());
-        exec(service, "sh", "-c", String.valueOf(check.get("test")));
-    }
-
-    /** Runs a command that must succeed in a container. */
-    void exec(String name, String... command) throws IOException, InterruptedException {
-        ExecResult result = container(name).execInContainer(command);
-        assertThat(result.getExitCode()).as("%s: %s", List.of(command), result).isZero();
+        ExecResult result =
+                container(service).execInContainer("sh", "-c", String.valueOf(check.get("test")));
+        assertThat(result.getExitCode()).as("%s: %s", service, result).isZero();
     }
 
     /** Sends SIGKILL, and waits until the container has exited. */
@@ -229,7 +226,9 @@ final class Containers implements AutoCloseable {
     }
 
     private int awaitExitCode(String name) {
-        return docker.waitContainerCmd(id(name)).start().awaitStatusCode();
+        return docker.waitContainerCmd(id(name))
+                .start()
+                .awaitStatusCode(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
     }
 
     /** Starts a killed or stopped container again, with its volume, and does not wait. */

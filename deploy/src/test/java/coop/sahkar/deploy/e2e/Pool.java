@@ -69,7 +69,7 @@ abstract class Pool implements AutoCloseable {
         this.host = host;
         this.port = port;
         this.channel = open(host + ":" + port);
-        this.client = client(host + ":" + port, "");
+        this.client = client(List.of(host + ":" + port), "");
     }
 
     /** Publishes a model and waits until it is served. */
@@ -229,6 +229,12 @@ abstract class Pool implements AutoCloseable {
         }
     }
 
+    /** Waits until the model is served, and asserts its response to {@link Questions#steady}. */
+    void assertServes(String expected) {
+        awaitServed();
+        Assertions.assertEquals(expected, client().complete(Questions.steady(model)).text());
+    }
+
     private boolean served() {
         checkNodes();
         return ready();
@@ -339,12 +345,12 @@ abstract class Pool implements AutoCloseable {
 
     /** A new client with an API key. */
     InferenceClient client(String key) {
-        return client(address(), key);
+        return client(List.of(address()), key);
     }
 
-    private static InferenceClient client(String address, String key) {
+    static InferenceClient client(List<String> addresses, String key) {
         return InferenceClient.builder()
-                .addresses(List.of(address))
+                .addresses(addresses)
                 .key(key)
                 .time(TestDefaults.TIME)
                 .build();

@@ -77,7 +77,7 @@ class WorkerLossIT {
         assertThat(baseline).startsWith(generation.received());
         pool.startWorker(head);
         pool.awaitPresent(STAGES);
-        assertServes(pool);
+        pool.assertServes(baseline);
     }
 
     @Test
@@ -131,19 +131,13 @@ class WorkerLossIT {
                 own.place(WITH_SPARES);
                 await().until(own::idle);
             }
-            assertServes(own);
+            own.assertServes(baseline);
         }
     }
 
     private void restart(String worker) throws Exception {
         pool.node(worker).kill();
         pool.startWorker(worker);
-    }
-
-    private void assertServes(TestPool target) {
-        target.awaitServed();
-        assertThat(target.client().complete(Questions.steady(target.model())).text())
-                .isEqualTo(baseline);
     }
 
     private void assertRepaired(FaultedGeneration generation, int stage) {
