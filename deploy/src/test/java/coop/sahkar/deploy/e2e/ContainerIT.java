@@ -184,7 +184,7 @@ class ContainerIT {
     }
 
     private void assertStopsCleanly(String worker) {
-        assertThat(containers.stop(worker)).as(containers::logs).isZero();
+        assertThat(containers.stop("worker", worker)).as(containers::logs).isZero();
         awaitCompletion(coordinators.getFirst());
     }
 

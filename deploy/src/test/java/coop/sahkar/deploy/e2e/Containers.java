@@ -187,9 +187,6 @@ final class Containers implements AutoCloseable {
         if (service(service).get("entrypoint") instanceof List<?> words) {
             request.withEntrypoint(words.stream().map(String::valueOf).toList());
         }
-        if (service(service).get("stop_grace_period") instanceof String period) {
-            request.withStopTimeout(Integer.parseInt(period.replace("s", "")));
-        }
     }
 
     private Map<String, Object> service(String service) {
@@ -220,8 +217,9 @@ final class Containers implements AutoCloseable {
     }
 
     /** Stops a container within its service's grace period, and returns its exit code. */
-    int stop(String name) {
-        docker.stopContainerCmd(id(name)).exec();
+    int stop(String service, String name) {
+        int seconds = Integer.parseInt(text(service, "stop_grace_period").replace("s", ""));
+        docker.stopContainerCmd(id(name)).withTimeout(seconds).exec();
         return awaitExitCode(name);
     }
 
