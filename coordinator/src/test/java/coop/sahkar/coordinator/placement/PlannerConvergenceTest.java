@@ -91,7 +91,7 @@ class PlannerConvergenceTest {
                     worker("w" + w, memory, 1 + random.nextInt(100_000_000))
                             .withTraits(PlannerTest.MULTI_STAGE));
         }
-        int maxPlans = seed <= FIXED_SEEDS ? MAX_PLANS : 2 * MAX_PLANS;
+        int maxPlans = seed <= FIXED_SEEDS ? MAX_PLANS : MAX_PLANS + 1;
         Placement whole = converge("seed " + seed, maxPlans, Placement.EMPTY, models, workers);
         List<PlanWorker> fewer = workers.subList(1, workers.size());
         Placement without = converge("seed " + seed + ", one gone", maxPlans, whole, models, fewer);
