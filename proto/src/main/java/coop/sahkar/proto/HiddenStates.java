@@ -22,6 +22,8 @@ public final class HiddenStates {
     private static final int F16_MAX = Float.floatToRawIntBits(65_504f);
     private static final int F16_MIN_NORMAL = Float.floatToRawIntBits(0x1p-14f);
 
+    private static final int F16_INFINITY = 0x7c00;
+
     private HiddenStates() {}
 
     /**
@@ -64,10 +66,7 @@ public final class HiddenStates {
         int[] row = new int[in.remaining() / rows];
         for (int i = 0; i < rows; i++) {
             in.get(row);
-            int max = 0;
-            for (int bits : row) {
-                max = Math.max(max, bits & MAGNITUDE_MASK);
-            }
+            int max = largestMagnitude(row);
             if (max > F16_MAX || (max != 0 && max < F16_MIN_NORMAL)) {
                 return false;
             }
@@ -120,13 +119,36 @@ public final class HiddenStates {
     /** True if none of these F32 values is NaN or infinite. */
     public static boolean isFinite(ByteBuffer f32) {
         // Array loops are fast even before the JIT has warmed up.
-        int[] bits = new int[f32.remaining() / Float.BYTES];
-        f32.duplicate().order(ByteOrder.LITTLE_ENDIAN).asIntBuffer().get(bits);
+        IntBuffer in = f32.duplicate().order(ByteOrder.LITTLE_ENDIAN).asIntBuffer();
+        int[] bits = new int[Math.min(CHUNK_VALUES, in.remaining())];
         int max = 0;
-        for (int value : bits) {
-            max = Math.max(max, value & MAGNITUDE_MASK);
+        while (in.hasRemaining()) {
+            in.get(bits, 0, Math.min(bits.length, in.remaining()));
+            max = Math.max(max, largestMagnitude(bits));
         }
         return max < INFINITY;
+    }
+
+    /** True if none of these encoded values is NaN or infinite. */
+    public static boolean isFinite(ByteBuffer source, HiddenCodec codec) {
+        return switch (codec) {
+            case F32 -> isFinite(source);
+            case F16 -> isFiniteF16(source);
+            case Q8 -> Q8Blocks.isFinite(source);
+        };
+    }
+
+    private static boolean isFiniteF16(ByteBuffer source) {
+        ShortBuffer in = source.duplicate().order(ByteOrder.LITTLE_ENDIAN).asShortBuffer();
+        short[] bits = new short[Math.min(CHUNK_VALUES, in.remaining())];
+        int max = 0;
+        while (in.hasRemaining()) {
+            in.get(bits, 0, Math.min(bits.length, in.remaining()));
+            for (short value : bits) {
+                max = Math.max(max, value & Short.MAX_VALUE);
+            }
+        }
+        return max < F16_INFINITY;
     }
 
     /**
@@ -143,6 +165,15 @@ public final class HiddenStates {
         return preferred != HiddenCodec.F32 && fitF16(f32, rows)
                 ? HiddenCodec.F16
                 : HiddenCodec.F32;
+    }
+
+    /** Returns the bits of the largest magnitude among these bits of F32 values. */
+    static int largestMagnitude(int[] values) {
+        int max = 0;
+        for (int bits : values) {
+            max = Math.max(max, bits & MAGNITUDE_MASK);
+        }
+        return max;
     }
 
     private static ByteBuffer toF16(ByteBuffer f32) {

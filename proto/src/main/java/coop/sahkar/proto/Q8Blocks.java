@@ -3,6 +3,7 @@ package coop.sahkar.proto;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.FloatBuffer;
+import java.nio.IntBuffer;
 
 /**
  * The {@link HiddenCodec#Q8} encoding. A few channels of a hidden state are thousands of times
@@ -22,41 +23,61 @@ final class Q8Blocks {
     private static final int INDEX_MASK = 0xff;
     private static final int BFLOAT_DROPPED_BITS = 0xffff;
 
+    /** Adding this rounds a small float to an integer, and leaves that in the lowest bits. */
+    private static final float ROUNDER = 0x1.8p23f;
+
     private Q8Blocks() {}
 
     /** Encodes whole blocks of finite values. */
     static ByteBuffer encode(ByteBuffer f32) {
-        FloatBuffer in = f32.duplicate().order(ByteOrder.LITTLE_ENDIAN).asFloatBuffer();
+        IntBuffer in = f32.duplicate().order(ByteOrder.LITTLE_ENDIAN).asIntBuffer();
         ByteBuffer out =
                 ByteBuffer.allocate(in.remaining() / VALUES * BYTES).order(ByteOrder.LITTLE_ENDIAN);
-        float[] block = new float[VALUES];
+        int[] block = new int[VALUES];
         byte[] quantized = new byte[VALUES];
         while (out.hasRemaining()) {
             in.get(block);
-            int outlier = indexOfLargest(block);
-            out.putInt((Float.floatToRawIntBits(block[outlier]) & ~INDEX_MASK) | outlier);
+            int outlier = indexOf(block, HiddenStates.largestMagnitude(block));
+            out.putInt((block[outlier] & ~INDEX_MASK) | outlier);
             block[outlier] = 0;
-            float exactScale = Math.abs(block[indexOfLargest(block)]) / Byte.MAX_VALUE;
+            float exactScale =
+                    Float.intBitsToFloat(HiddenStates.largestMagnitude(block)) / Byte.MAX_VALUE;
             int scaleBits =
                     (Float.floatToRawIntBits(exactScale) + BFLOAT_DROPPED_BITS)
                             & ~BFLOAT_DROPPED_BITS;
-            float scale = Float.intBitsToFloat(scaleBits);
-            for (int i = 0; i < VALUES; i++) {
-                quantized[i] = scale == 0 ? 0 : (byte) Math.round(block[i] / scale);
-            }
+            quantize(block, scaleBits == 0 ? 1 : Float.intBitsToFloat(scaleBits), quantized);
             out.putShort((short) (scaleBits >>> Short.SIZE)).put(quantized);
         }
         return out.flip();
     }
 
-    private static int indexOfLargest(float[] block) {
-        int largest = 0;
-        for (int i = 1; i < VALUES; i++) {
-            if (Math.abs(block[i]) > Math.abs(block[largest])) {
-                largest = i;
+    private static int indexOf(int[] block, int magnitude) {
+        int index = 0;
+        while ((block[index] & Integer.MAX_VALUE) != magnitude) {
+            index++;
+        }
+        return index;
+    }
+
+    private static void quantize(int[] block, float scale, byte[] quantized) {
+        for (int i = 0; i < VALUES; i++) {
+            quantized[i] =
+                    (byte)
+                            Float.floatToRawIntBits(
+                                    Float.intBitsToFloat(block[i]) / scale + ROUNDER);
+        }
+    }
+
+    /** True if whole blocks can only decode to finite values. */
+    static boolean isFinite(ByteBuffer source) {
+        ByteBuffer in = source.slice().order(ByteOrder.LITTLE_ENDIAN);
+        for (int at = 0; at < in.limit(); at += BYTES) {
+            float scale = Float.intBitsToFloat(in.getShort(at + Integer.BYTES) << Short.SIZE);
+            if (!Float.isFinite(in.getFloat(at)) || !Float.isFinite(scale * Byte.MIN_VALUE)) {
+                return false;
             }
         }
-        return largest;
+        return true;
     }
 
     /** Decodes whole blocks. Any bytes are accepted, but may yield values that are not finite. */

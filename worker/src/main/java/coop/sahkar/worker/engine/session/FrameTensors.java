@@ -19,12 +19,6 @@ public final class FrameTensors {
     private static final ValueLayout.OfFloat FLOAT =
             ValueLayout.JAVA_FLOAT_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
 
-    // With the sign bit cleared, infinity and NaN have the largest bit patterns. The bits are
-    // copied into arrays first, because array loops are fast even before the JIT has warmed up.
-
-    private static final int HALF_ABS_MASK = 0x7fff;
-    private static final int HALF_INFINITY = 0x7c00;
-
     private FrameTensors() {}
 
     /** Validates a frame that the previous stage sent for a session; null if it is valid. */
@@ -33,7 +27,8 @@ public final class FrameTensors {
         if (malformed != null) {
             return Problem.of(Problem.Kind.PROTOCOL, malformed);
         }
-        if (isFinite(frame)) {
+        // One NaN or infinite value would fail the whole batch.
+        if (HiddenStates.isFinite(frame.hidden(), frame.codec())) {
             return null;
         }
         RouteStage sender = session.ticket().stages().get(session.index() - 1);
@@ -81,23 +76,6 @@ public final class FrameTensors {
             }
         }
         return null;
-    }
-
-    /** Returns true if no value is NaN or infinite. One such value would fail the whole batch. */
-    private static boolean isFinite(Frame frame) {
-        ByteBuffer bytes = frame.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
-        return switch (frame.codec()) {
-            case F32, Q8 -> HiddenStates.isFinite(HiddenStates.toF32(bytes, frame.codec()));
-            case F16 -> {
-                short[] bits = new short[bytes.remaining() / Short.BYTES];
-                bytes.asShortBuffer().get(bits);
-                int largest = 0;
-                for (short value : bits) {
-                    largest = Math.max(largest, value & HALF_ABS_MASK);
-                }
-                yield largest < HALF_INFINITY;
-            }
-        };
     }
 
     /** Copies {@code count} rows of a frame, starting at row {@code from}, into a batch. */
