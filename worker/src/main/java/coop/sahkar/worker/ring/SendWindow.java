@@ -37,7 +37,10 @@ final class SendWindow {
 
     private static final long DRAIN_PERIOD_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    /** A rate is forgotten after two such spans with a full window; at least four round trips. */
+    /**
+     * A rate is forgotten after two such spans with a full window or link; at least four round
+     * trips.
+     */
     private static final long RATE_SPAN_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
     /** Without an acknowledgement for this long and for three round trips, delivery has stopped. */
@@ -145,7 +148,9 @@ final class SendWindow {
         measureDelay(sent, receivedNanos, nowNanos);
         inFlightBytes -= sent.bytes;
         deliveredBytes += sent.bytes;
-        if (sent.windowLimited) {
+        // A queue shows a full link too, as when a window from a faster time is never filled.
+        if (sent.windowLimited
+                || nowNanos - sent.nanos > baseRoundTripNanos() + allowanceNanos(true)) {
             rateSpanNanos += nowNanos - deliveredNanos;
         }
         deliveredNanos = nowNanos;

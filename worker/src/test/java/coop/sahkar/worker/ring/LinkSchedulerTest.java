@@ -242,6 +242,23 @@ final class LinkSchedulerTest {
         assertThat(seconds).isLessThan(1.1 * idealSeconds(chunks));
     }
 
+    @Test
+    void aLinkThatHasSlowedDownIsNotFloodedByChunksThatFitItsOldWindow() {
+        mbit = 1000;
+        Link link = link();
+        link.sendPrompt(1, 100);
+        runFor(5 * SECOND);
+        mbit = 20;
+        for (int i = 0; i < 10; i++) {
+            link.sendPrompt(1, 1);
+            runFor(SECOND);
+        }
+
+        link.sendPrompt(1, 1);
+
+        assertThat(link.from.freeAt - now).isLessThan(100 * MILLI);
+    }
+
     /** Returns the mean time that a packet would wait in a home's uplink. */
     private double queueMillis(Home home, int seconds, Runnable eachTick) {
         long sum = 0;
