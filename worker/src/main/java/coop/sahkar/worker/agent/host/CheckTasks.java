@@ -104,6 +104,9 @@ final class CheckTasks {
     private CheckResult.Builder perform(CheckTask task, Cancellation cancellation) {
         try {
             DesiredShard layers = AssignmentAdapter.download(task.getLayers());
+            if (task.hasShard()) {
+                prober.awaitIdle(cancellation); // a witness does not keep a verdict waiting
+            }
             return task.hasShard()
                     ? trace(
                             new ShardKey(layers.key().modelId(), Wire.fromWire(task.getShard())),

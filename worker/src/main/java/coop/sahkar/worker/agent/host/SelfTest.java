@@ -209,11 +209,15 @@ public final class SelfTest {
         long rows = rowsComputed(shard);
         Optional<String> finding = Optional.empty();
         try {
+            prober.awaitIdle(shard.cancellation);
             // A single flipped bit does not recur, and is no reason to move layers for an hour.
             if (compareWithBaseline(shard, probe(probe), last.baseline()).isPresent()) {
                 finding = compareWithBaseline(shard, probe(probe), last.baseline());
             }
-        } catch (StageException | StageLostException e) {
+        } catch (StageException
+                | StageLostException
+                | CancellationException
+                | InterruptedException e) {
             LOG.debug("{} was not tested: {}", shard.key().description(), e.getMessage());
         }
         lastTests.replace(

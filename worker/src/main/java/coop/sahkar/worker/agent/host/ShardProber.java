@@ -11,6 +11,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.StageException;
@@ -18,6 +19,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 /** Computes probes, one at a time: with a loaded shard, or with layers from a file. Calls block. */
@@ -27,6 +29,12 @@ final class ShardProber {
 
     /** The time left for the batch that has waited last. */
     private static final Duration LAST_DELAY = Duration.ofSeconds(10);
+
+    /** A worker is idle if it has no session at both ends of this interval. */
+    private static final long IDLE_MILLIS = 250;
+
+    /** A routine probe waits at most this long for that, so that a busy worker is checked too. */
+    private static final long MAX_IDLE_WAIT_MILLIS = 120_000;
 
     private final HostOptions options;
     private final ShardFetcher fetcher;
@@ -61,6 +69,23 @@ final class ShardProber {
      */
     static int layerOf(Span shard, int fingerprint) {
         return Math.min(shard.first() + fingerprint, shard.end() - 1);
+    }
+
+    /** Waits for a moment at which a probe delays no request. */
+    void awaitIdle(Cancellation cancellation) throws InterruptedException {
+        boolean idle = false;
+        for (long waited = 0; !idle && waited < MAX_IDLE_WAIT_MILLIS; waited += IDLE_MILLIS) {
+            idle = hasNoSessions();
+            Time.system().sleep(IDLE_MILLIS, TimeUnit.MILLISECONDS);
+            cancellation.throwIfCancelled();
+            idle &= hasNoSessions();
+        }
+    }
+
+    private boolean hasNoSessions() {
+        return shards.get().stream()
+                .map(HostedShard::stats)
+                .allMatch(stats -> stats == null || stats.sessions() == 0);
     }
 
     LayerProbe.Trace trace(LayerProbe probe, long seed, Set<Integer> inputsOf)
