@@ -147,15 +147,18 @@ public final class SpeedProbe {
                 decodeToken(stage, rows, position);
             }
             long startNanos = Time.system().nanoTime();
-            long nanos = 0;
-            int decoded = 0;
-            while (nanos < MEASURE_NANOS && decoded < MAX_TOKENS) {
-                decodeToken(stage, rows, position + decoded);
-                decoded++;
-                nanos = Time.system().nanoTime() - startNanos;
+            long nowNanos = startNanos;
+            // The fastest token: the worker's own start disturbs most, and equal machines must
+            // agree.
+            long fastestNanos = Long.MAX_VALUE;
+            for (int i = 0; i < MAX_TOKENS && nowNanos - startNanos < MEASURE_NANOS; i++) {
+                long beforeNanos = nowNanos;
+                decodeToken(stage, rows, position + i);
+                nowNanos = Time.system().nanoTime();
+                fastestNanos = Math.min(fastestNanos, nowNanos - beforeNanos);
             }
             return (long)
-                    ((double) bytes * decoded * TimeUnit.SECONDS.toNanos(1) / Math.max(1, nanos));
+                    ((double) bytes * TimeUnit.SECONDS.toNanos(1) / Math.max(1, fastestNanos));
         }
     }
 
