@@ -29,23 +29,26 @@ public final class RouteEstimate {
     /** Queueing for more than this part of a round trip is congestion. */
     private static final double MAX_QUEUE_SHARE = 0.25;
 
-    private static final int MAX_FRAMES_ON_THE_WIRE = 8;
-
     private static final double BACKOFF = 1.5;
     private static final double RECOVERY = 0.85;
     private static final double MAX_CONGESTION = 16;
 
     private final ArrayDeque<Long> networkNanos = new ArrayDeque<>();
-    private RouteCost cost = new RouteCost(0, 0, 0, 0, 0, 0);
+    private RouteCost cost = RouteCost.NO_DRAFTS;
     private long minNetworkNanos;
     private double congestion = 1;
     private int round;
     private long sentNanos;
     private long intervalNanos;
 
-    /** Returns the round of a survey to send now; empty if none is due. */
-    public OptionalInt nextSurvey(long nowNanos) {
-        if (intervalNanos > 0 && nowNanos - sentNanos < intervalNanos) {
+    /**
+     * Returns the round of a survey to send now; empty if none is due.
+     *
+     * @param sessions the head's sessions, which together send no more surveys than one would
+     */
+    public OptionalInt nextSurvey(int sessions, long nowNanos) {
+        if (intervalNanos > 0
+                && nowNanos - sentNanos < Math.min(TIMEOUT_NANOS, sessions * intervalNanos)) {
             return OptionalInt.empty();
         }
         sentNanos = nowNanos;
@@ -96,14 +99,6 @@ public final class RouteEstimate {
     /** True if the stages would mostly wait for the network with one frame per round trip. */
     boolean isDistant() {
         return minNetworkNanos > MIN_DISTANT_NANOS && minNetworkNanos > batchNanos() / 2;
-    }
-
-    /** How many frames of this size the links hold when the slowest stage or link never waits. */
-    public int framesOnTheWire(int rows) {
-        long frameNanos = frameNanos(rows);
-        return frameNanos == 0
-                ? 0
-                : (int) Math.min(MAX_FRAMES_ON_THE_WIRE, minNetworkNanos / frameNanos);
     }
 
     /** The time for which a frame of this many rows occupies the slowest stage or link. */

@@ -41,7 +41,7 @@ final class BatchExecutor {
 
     /** Computes the next batch and delivers its outputs. The core must have work. */
     void step() {
-        run(core.schedule(hardwareClock.getAsLong()), 0);
+        run(core.schedule(), 0);
     }
 
     /** Computes a batch that was scheduled {@code elapsedNanos} ago, and delivers its outputs. */
@@ -63,6 +63,7 @@ final class BatchExecutor {
                         nanoClock.getAsLong());
                 output.toSelf().forEach(message -> core.accept(message, doneNanos));
                 core.emitTokens();
+                core.feedPrompts(batch);
             }
         } finally {
             meter.markIdle();

@@ -6,9 +6,11 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.engine.session.CreditWindow;
 import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageSession;
+import coop.sahkar.worker.stage.HeapBudget;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.StageMessage.Credit;
 import coop.sahkar.worker.stage.StageShape;
+import coop.sahkar.worker.stage.StageTimes;
 
 /**
  * Divides a stage's queue budget among the sessions that prefill or replay. The share is both the
@@ -21,6 +23,10 @@ final class FlowControl {
 
     /** A lone session leaves room for a second one. */
     private static final int MIN_SHARES = 2;
+
+    /** The window of a worker with the smallest heap budget. */
+    private static final long DEFAULT_WINDOW_BYTES =
+            HeapBudget.DEFAULT.inboundBytes() / BUDGET_DIVISOR / MIN_SHARES;
 
     private final SessionTable table;
     private final Links links;
@@ -47,6 +53,18 @@ final class FlowControl {
             }
         }
         return queueBytes / BUDGET_DIVISOR / Math.max(MIN_SHARES, shares);
+    }
+
+    /**
+     * Returns the largest chunk of which two fit in a window, in the codec of the link to a peer.
+     */
+    int chunkRows(RouteStage peer) {
+        return Math.clamp(windowBytes() / 2 / rowBytes(peer), 1, StageTimes.MAX_ROWS);
+    }
+
+    /** The same for a stage that has not reported its window. */
+    static int defaultChunkRows(StageShape shape) {
+        return (int) (DEFAULT_WINDOW_BYTES / 2 / HiddenCodec.F16.bytes(shape.width()));
     }
 
     /** Returns the credit for a session that has taken the rows below {@code position}. */
@@ -80,7 +98,16 @@ final class FlowControl {
         if (!congested && !links.supportsCredit(next)) {
             window.clear();
         }
-        window.limit(windowBytes, rowBytes(next), congested);
+        // A head plans no chunk that a stage has no room for, so the first ones need no credit.
+        long planned =
+                session.waitingRows() == 0 || session.downstreamState().isResending()
+                        ? 0
+                        : 2L * session.chunkRows() * rowBytes(next);
+        long bytes =
+                window.hasCredit()
+                        ? windowBytes
+                        : Math.min(windowBytes, Math.max(DEFAULT_WINDOW_BYTES, planned));
+        window.limit(bytes, rowBytes(next), congested);
     }
 
     /** Returns the size of a row on the link to a peer. */

@@ -99,17 +99,11 @@ final class GenerationManager {
         if (vocabulary == null) {
             throw new IllegalStateException("cannot generate on a stage without a vocabulary");
         }
-        int stages = start.ticket().ticket().stages().size();
-        int rows = start.prompt().length + start.committed().length - held;
+
         HeadGeneration generation =
                 new HeadGeneration(
-                        start,
-                        vocabulary,
-                        policy.chunkRows(rows, held, stages),
-                        policy.chunksInFlight(stages),
-                        limits.stallMillis(),
-                        limits.timeoutFactor(),
-                        nowNanos);
+                        start, vocabulary, limits.stallMillis(), limits.timeoutFactor(), nowNanos);
+
         generation.onCacheHit(held);
         return generation;
     }
@@ -205,7 +199,10 @@ final class GenerationManager {
                 NO_HIDDEN,
                 0,
                 chunk.drafts(),
-                chunk.acceptedDrafts());
+                chunk.acceptedDrafts(),
+                chunk.wantToken() && chunk.tokens().length == 1 + chunk.drafts()
+                        ? 0
+                        : chunk.firstPosition() + chunk.tokens().length);
     }
 
     /** Reports to a generation's sink that it will not run. */

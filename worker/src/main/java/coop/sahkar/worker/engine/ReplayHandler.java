@@ -2,7 +2,6 @@ package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
-import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.DownstreamState;
 import coop.sahkar.worker.engine.session.FrameRules;
 import coop.sahkar.worker.engine.session.Outbox;
@@ -32,10 +31,10 @@ final class ReplayHandler {
             FlowControl flow,
             StageMetrics meter,
             EngineLimits limits,
-            BatchPolicy policy) {
+            int frameRows) {
         this.outbox = outbox;
         this.meter = meter;
-        this.frameRows = policy.maxChunkRows();
+        this.frameRows = frameRows;
         this.flow = flow;
         this.retryNanos =
                 TimeUnit.MILLISECONDS.toNanos(limits.scaleTimeout(limits.resendRetryMillis()));

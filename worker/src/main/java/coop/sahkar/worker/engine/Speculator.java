@@ -3,7 +3,6 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.draft.DraftPipeline;
-import coop.sahkar.worker.engine.batch.BatchCost;
 import coop.sahkar.worker.engine.batch.BatchScheduler;
 import coop.sahkar.worker.engine.session.DraftSlice;
 import coop.sahkar.worker.engine.session.Outbox;
@@ -11,21 +10,17 @@ import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.stage.Links;
-import coop.sahkar.worker.stage.RouteCost;
 import coop.sahkar.worker.stage.Stage;
-import coop.sahkar.worker.stage.StageMessage.CostSurvey;
 import coop.sahkar.worker.stage.StageMessage.DraftFrame;
 import coop.sahkar.worker.stage.StageMessage.DraftFrames;
 import coop.sahkar.worker.stage.StageMessage.DraftsLost;
 import java.util.List;
-import java.util.Objects;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Carries out pipelined speculation for a stage: passes draft frames, verdicts and cost surveys on,
- * and, on a head, paces the frames of its generations so that none queues in front of the slowest
- * stage or link, where it could only delay the next line.
+ * Carries out pipelined speculation for a stage: passes draft frames and verdicts on, and, on a
+ * head, paces the frames of its generations so that none queues in front of the slowest stage or
+ * link, where it could only delay the next line.
  */
 final class Speculator {
     /** Frames are released slightly early, so that jitter leaves the slowest stage no gap. */
@@ -40,7 +35,6 @@ final class Speculator {
     /** With more sessions than this, the stages are busy enough without drafts. */
     private final int maxSessions;
 
-    private final BatchCost batchCost = new BatchCost();
     private long lastFrameNanos;
     private long frameIntervalNanos;
 
@@ -119,73 +113,16 @@ final class Speculator {
         return generation != null;
     }
 
-    void onBatch(int rows, long nanos) {
-        batchCost.record(rows, nanos);
-    }
-
-    /** Adds this stage's cost to a survey and passes it on; the head receives the result. */
-    void onSurvey(StageSession session, CostSurvey survey, long arrivedNanos, long nowNanos) {
-        HeadGeneration generation = session.generation();
-        if (generation == null) {
-            long waited =
-                    survey.waitedMicros() + TimeUnit.NANOSECONDS.toMicros(nowNanos - arrivedNanos);
-            outbox.send(
-                    Objects.requireNonNullElse(session.downstream(), session.ticket().head()),
-                    withOwnCost(
-                            session,
-                            survey.round(),
-                            survey.cost(),
-                            Math.clamp(waited, 0, Integer.MAX_VALUE)));
-        } else {
-            generation.pipeline().route().onSurvey(survey, arrivedNanos);
-        }
-    }
-
-    private CostSurvey withOwnCost(
-            StageSession session, int round, RouteCost upstream, int waitedMicros) {
-        RouteStage next = session.downstream();
-        double linkRowNanos =
-                next == null
-                        ? 0
-                        : links.nanosPerByte(next) * links.codec(next).bytes(stage.shape().width());
-        RouteCost own =
-                RouteCost.ofStage(
-                        batchCost.isKnown() ? table.draftBranches() : 0,
-                        batchCost.batchNanos(),
-                        batchCost.rowNanos(),
-                        linkRowNanos);
-        return new CostSurvey(
-                session.id(), session.epoch(), round, upstream.plus(own), waitedMicros);
-    }
-
     // The head
 
-    /** Sends what is due of a generation's verdict and of the survey of its route. */
-    void sync(StageSession session, HeadGeneration generation, long nowNanos) {
+    /** Sends a generation's verdict if it has changed. */
+    void sync(StageSession session, HeadGeneration generation) {
         DraftPipeline pipeline = generation.pipeline();
         DraftFrame verdict = pipeline.takeVerdict(session.ticket());
         if (verdict != null) {
             onFrame(session, verdict);
         }
         pipeline.configure(stage.recurrent(), table.size(), maxSessions);
-        RouteStage next = session.downstream();
-        boolean canPipeline = next != null || stage.recurrent();
-        if (canPipeline
-                && maxSessions > 0
-                && generation.allowsDrafts()
-                && !session.wantsEmbedding()
-                && !generation.isDone()) {
-            pipeline.route()
-                    .nextSurvey(nowNanos)
-                    .ifPresent(round -> {
-                        CostSurvey survey = withOwnCost(session, round, RouteCost.ZERO, 0);
-                        if (next == null) {
-                            pipeline.route().onSurvey(survey, nowNanos);
-                        } else {
-                            outbox.send(next, survey);
-                        }
-                    });
-        }
     }
 
     /** Queues the next frame of each generation if the ring is ready for it. */

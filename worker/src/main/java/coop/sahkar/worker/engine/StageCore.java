@@ -12,6 +12,7 @@ import coop.sahkar.worker.engine.batch.BatchOutputReader;
 import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.batch.BatchResult;
 import coop.sahkar.worker.engine.batch.BatchScheduler;
+import coop.sahkar.worker.engine.batch.BatchSizer;
 import coop.sahkar.worker.engine.batch.ScheduledBatch;
 import coop.sahkar.worker.engine.session.Admission;
 import coop.sahkar.worker.engine.session.BatchSlice;
@@ -34,6 +35,7 @@ import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
+import coop.sahkar.worker.stage.FrameSlicer;
 import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.HandoverMessage.HandoverReply;
 import coop.sahkar.worker.stage.HandoverMessage.HandoverReport;
@@ -102,7 +104,9 @@ public final class StageCore {
     private final StageMetrics meter;
     private final Outbox outbox;
     private final SessionTable table;
+    private final BatchSizer sizer;
     private final BatchScheduler scheduler;
+    private final CostSurveyor surveyor;
     private final GenerationManager generations;
     private final Admission admission;
     private final BatchOutputReader outputs;
@@ -135,30 +139,30 @@ public final class StageCore {
             LongSupplier nanoClock,
             Consumer<RouteRequest> routes) {
         Stage stage = loaded.stage();
-        BatchPolicy sized =
-                stage.uploadsWeights()
-                        ? requested.withFullBatches(stage.shape().maxRows())
-                        : requested;
+
         // A recurrent stage cannot roll back to the middle of a frame; its drafts are pipelined.
-        BatchPolicy policy = stage.recurrent() ? sized.withDrafts(0) : sized;
+        BatchPolicy policy = stage.recurrent() ? requested.withDrafts(0) : requested;
         this.shape = stage.shape();
         this.limits = limits;
         this.nanoClock = nanoClock;
         this.meter = meter;
         this.outbox = new Outbox(links);
         this.table = new SessionTable(stage, limits, logs, meter);
-        this.scheduler = new BatchScheduler(stage, policy, rows);
+        this.sizer = new BatchSizer(stage, policy, FlowControl.defaultChunkRows(shape));
+        this.scheduler = new BatchScheduler(stage, sizer, rows);
+        int frameRows = Math.min(sizer.times().maxRows(), FrameSlicer.maxRows(shape.width()));
         this.admission = new Admission(table, shape, limits);
         this.flow = new FlowControl(table, links, shape, limits.queueBytes());
-        this.replay = new ReplayHandler(outbox, flow, meter, limits, policy);
+        this.replay = new ReplayHandler(outbox, flow, meter, limits, frameRows);
         this.probeResponses = new ProbeResponses(meter, outbox, limits);
         this.generations = new GenerationManager(loaded, policy, limits);
         this.outputs = new BatchOutputReader(stage, nanoClock, table::size);
         this.migration = new MigrationRequester(table, links, generations, meter, limits);
         this.handovers = new HandoverController(links, meter, limits, routes);
-        this.standby = new StandbyReplay(links, flow, limits, policy);
+        this.standby = new StandbyReplay(links, flow, limits, frameRows);
         this.speculator =
                 new Speculator(stage, links, outbox, table, scheduler, requested.maxDrafts());
+        this.surveyor = new CostSurveyor(stage, links, table, flow, sizer, requested.maxDrafts());
         this.routes = routes;
     }
 
@@ -186,14 +190,12 @@ public final class StageCore {
     /**
      * Takes the next batch out of the sessions' queues. Unless it is empty, the caller computes it
      * and then calls {@link #update}, with no other event in between.
-     *
-     * @param hardwareNanos the current time on the clock that times batches
      */
-    ScheduledBatch schedule(long hardwareNanos) {
+    ScheduledBatch schedule() {
         if (batchInProgress) {
             throw new IllegalStateException("the previous batch has no result yet");
         }
-        ScheduledBatch batch = scheduler.pick(table.all(), hardwareNanos);
+        ScheduledBatch batch = scheduler.pick(table.all());
         batchInProgress = batch.rows().count() > 0;
         return batch;
     }
@@ -225,6 +227,19 @@ public final class StageCore {
         generations.emitPending();
     }
 
+    /**
+     * Queues the next chunk of each prompt in a head's batch. Call this after its outputs have been
+     * sent.
+     */
+    void feedPrompts(ScheduledBatch batch) {
+        for (BatchSlice slice : batch.slices()) {
+            HeadGeneration generation = slice.session().generation();
+            if (generation != null && generation.unfedRows() > 0) {
+                feed(slice.session(), nanoClock.getAsLong());
+            }
+        }
+    }
+
     private void onComputed(ScheduledBatch batch, BatchResult.Computed result, BatchOutput output) {
         long nanos = result.computeNanos();
         int micros = (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(nanos));
@@ -234,12 +249,13 @@ public final class StageCore {
             RouteStage next = session.downstream();
             BoundaryLog log = session.log();
             if (next != null && log != null) {
-                Frame frame = outbox.encode(next, outputs.frame(slice, micros));
-                log.append(frame);
-                Frame toSend = session.downstreamState().toSend(frame);
-                if (toSend != null && session.forwardsTo() != null) {
-                    session.downstreamState().onSent(toSend, result.doneNanos());
-                    outbox.add(next, session.cipher().encrypt(toSend));
+                for (Frame frame : outputs.frames(slice, outbox.codec(next), micros)) {
+                    log.append(frame);
+                    Frame toSend = session.downstreamState().toSend(frame);
+                    if (toSend != null && session.forwardsTo() != null) {
+                        session.downstreamState().onSent(toSend, result.doneNanos());
+                        outbox.add(next, session.cipher().encrypt(toSend));
+                    }
                 }
             } else if (!session.profile().standby()) {
                 try {
@@ -256,8 +272,8 @@ public final class StageCore {
             acknowledge(slice, output);
         }
         batch.drafts().forEach(slice -> onDraftsComputed(slice, output));
-        speculator.onBatch(batch.rows().count(), nanos);
-        scheduler.onComputed(table.all(), nanos, nanoClock.getAsLong());
+        scheduler.onComputed(batch, table.all(), nanos, nanoClock.getAsLong());
+        meter.setTimes(sizer.times());
         output.toPeers().addAll(outbox.drain());
     }
 
@@ -350,9 +366,7 @@ public final class StageCore {
             case CostSurvey survey ->
                     ifCurrent(
                             survey,
-                            s ->
-                                    speculator.onSurvey(
-                                            s, survey, arrivedNanos, nanoClock.getAsLong()));
+                            s -> surveyor.onSurvey(s, survey, arrivedNanos, nanoClock.getAsLong()));
             case Tokens(List<Token> tokens) -> onTokens(tokens, arrivedNanos);
             case Progress progress ->
                     ifCurrent(progress, s -> onProgress(s, progress, arrivedNanos));
@@ -748,10 +762,11 @@ public final class StageCore {
             return;
         }
         if (!session.profile().standby()) {
-            speculator.sync(session, generation, nanoClock.getAsLong());
+            speculator.sync(session, generation);
+            surveyor.startIfDue(session, generation, nanoClock.getAsLong());
         }
         if (speculator.reportLoss(session)) {
-            speculator.sync(session, generation, nanoClock.getAsLong());
+            speculator.sync(session, generation);
         }
         if (generation.isDone()) {
             meter.drafts.addAndGet(generation.drafts());
@@ -760,18 +775,33 @@ public final class StageCore {
             return;
         }
         generation.releaseImages(session.held());
-        int drafts = generations.maxDrafts(table.all().size(), session);
-        for (Chunk next = generation.nextChunk(drafts, arrivedNanos);
+
+        for (Chunk next = nextChunk(session, generation, arrivedNanos);
                 next != null;
-                next = generation.nextChunk(drafts, arrivedNanos)) {
+                next = nextChunk(session, generation, arrivedNanos)) {
             if (session.accept(GenerationManager.frame(session, next), arrivedNanos)) {
                 scheduler.markReady(session);
             } else { // draft tokens did not fit in this stage, or it had to truncate further
                 generation.rewind(session.end());
-                speculator.sync(session, generation, nanoClock.getAsLong());
+                speculator.sync(session, generation);
             }
         }
         grow(session);
+    }
+
+    /** Only one chunk is queued at a time, so that each is sized by the latest costs and load. */
+    private @Nullable Chunk nextChunk(
+            StageSession session, HeadGeneration generation, long nowNanos) {
+        if (generation.unfedRows() == 0
+                || (session.waitingRows() > 0 && session.end() == generation.fed())) {
+            return null;
+        }
+        int drafts = generations.maxDrafts(table.size(), session);
+        if (generation.unfedRows() == 1) {
+            return generation.nextChunk(1, Integer.MAX_VALUE, drafts, nowNanos);
+        }
+        BatchSizer.Prefill plan = sizer.prefill(session, generation, table.all());
+        return generation.nextChunk(plan.rows(), plan.windowRows(), drafts, nowNanos);
     }
 
     /** Reserves KV cells for a session's queued rows, preempting sessions until they fit. */

@@ -226,7 +226,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             links,
                             limits,
                             logs,
-                            policy.forStage(stageShape.maxRows()),
+                            policy,
                             meter,
                             time::nanoTime,
                             this::requestRoute);

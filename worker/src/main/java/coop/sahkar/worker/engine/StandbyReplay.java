@@ -5,7 +5,6 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.boundarylog.BoundaryLog;
-import coop.sahkar.worker.engine.batch.BatchPolicy;
 import coop.sahkar.worker.engine.session.Envelope;
 import coop.sahkar.worker.engine.session.FrameRules;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -40,10 +39,10 @@ final class StandbyReplay {
     private final int frameRows;
     private final long retryNanos;
 
-    StandbyReplay(Links links, FlowControl flow, EngineLimits limits, BatchPolicy policy) {
+    StandbyReplay(Links links, FlowControl flow, EngineLimits limits, int frameRows) {
         this.links = links;
         this.flow = flow;
-        this.frameRows = policy.maxChunkRows();
+        this.frameRows = frameRows;
         this.retryNanos =
                 TimeUnit.MILLISECONDS.toNanos(limits.scaleTimeout(limits.resendRetryMillis()));
     }

@@ -150,7 +150,7 @@ public final class SteppedEngine extends EngineInbox {
 
     /** Takes the next batch out of the queues, after {@link #processMailbox}; returns its rows. */
     public int schedule() {
-        scheduled = core.schedule(nanoClock.getAsLong());
+        scheduled = core.schedule();
         return scheduled.rows().count();
     }
 

@@ -1,7 +1,6 @@
 package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.ComputeFaults;
-import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -41,9 +40,6 @@ public final class HeadGeneration {
     /** Interval of heartbeats to the client while a generation has no other events. */
     private static final long HEARTBEAT_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-    /** Lets a stage that merges chunks compute one full batch while it collects the next. */
-    private static final int MERGING_WINDOW_ROWS = 2 * Limits.MAX_FRAME_POSITIONS;
-
     private final Drafter drafter;
     private final PromptImages images;
     private final DraftPipeline pipeline;
@@ -56,8 +52,7 @@ public final class HeadGeneration {
     private final int deliveredEnd;
     private final StopTokens stopTokens;
     private final int maxTokens;
-    private final int chunkRows;
-    private final int windowRows;
+
     private final boolean standby;
     private final long startedNanos;
     private final int startEpoch;
@@ -92,10 +87,12 @@ public final class HeadGeneration {
     /** The most positions that every stage has reported during a replay. */
     private int replayed;
 
-    /** Whether the last acknowledgement covered several chunks, which a stage had merged. */
-    private boolean chunksMerge;
+    private int lastChunkRows;
+    private int furthestFed;
 
-    private boolean acknowledgedOnRoute;
+    /** The most rows that were in flight at a rewind. */
+    private int rewoundRows;
+
     private boolean leaving;
     private boolean done;
     private boolean failed;
@@ -111,16 +108,12 @@ public final class HeadGeneration {
      *
      * @param start what to generate
      * @param vocabulary identifies end-of-generation tokens
-     * @param chunkRows maximum positions per chunk
-     * @param chunksInFlight maximum chunks that the tail has not acknowledged
      * @param stallMillis how long no stage may have work before the generation fails
      * @param timeoutFactor multiplies the stall timeout and the route's failure detection timeouts
      */
     public HeadGeneration(
             GenerationStart start,
             Vocabulary vocabulary,
-            int chunkRows,
-            int chunksInFlight,
             long stallMillis,
             int timeoutFactor,
             long nowNanos) {
@@ -140,8 +133,7 @@ public final class HeadGeneration {
         this.stopTokens = StopTokens.of(start, vocabulary);
         this.tokens = Arrays.copyOf(start.allTokens(), known + 1);
         this.maxTokens = Math.min(start.maxTokens(), ticket.maxPositions() - promptLength);
-        this.chunkRows = chunkRows;
-        this.windowRows = Math.multiplyExact(chunkRows, chunksInFlight);
+
         this.standby = start.standby();
         this.startedNanos = nowNanos;
         this.startEpoch = ticket.epoch();
@@ -181,11 +173,13 @@ public final class HeadGeneration {
     /**
      * Returns the next rows to feed into the ring, or null if the generation must wait.
      *
+     * @param chunkRows the most rows, except for an image that must stay whole
+     * @param windowRows it waits while the tail has not acknowledged this many
      * @param maxDrafts maximum draft tokens to send with the last token
      */
-    public @Nullable Chunk nextChunk(int maxDrafts, long nowNanos) {
-        int window = windowRows + chunkRows * pipeline.route().framesOnTheWire(chunkRows);
-        window += chunksMerge ? MERGING_WINDOW_ROWS : 0;
+    public @Nullable Chunk nextChunk(int chunkRows, int windowRows, int maxDrafts, long nowNanos) {
+        // The window may have shrunk, and a retransmission must get as far as the original.
+        int window = fed < furthestFed ? Math.max(windowRows, rewoundRows) : windowRows;
         if (done || fed >= known || fed - Math.max(acked, cachedAtStart) >= window) {
             return null;
         }
@@ -196,11 +190,7 @@ public final class HeadGeneration {
             return null;
         }
         int remaining = Math.min(known - first, images.spans().rowsToBoundary(first));
-        int end =
-                first
-                        + (wholeImage
-                                ? remaining
-                                : AttentionTiles.nextChunkRows(chunkRows, first, remaining));
+        int end = first + (wholeImage ? remaining : Math.min(chunkRows, remaining));
         int[] drafts = new int[0];
         if (standby) {
             drafter.discardDrafts();
@@ -218,11 +208,33 @@ public final class HeadGeneration {
         }
         int[] acceptedDrafts = Arrays.copyOfRange(tokens, Math.min(fedWithoutDrafts, first), first);
         fed = end;
+        lastChunkRows = end - first;
+        furthestFed = Math.max(furthestFed, end);
         fedWithoutDrafts = fed;
         lastFedNanos = nowNanos;
         int[] rows = Arrays.copyOfRange(tokens, first, fed + drafts.length);
         System.arraycopy(drafts, 0, rows, fed - first, drafts.length);
         return new Chunk(first, rows, fed == known && !standby, drafts.length, acceptedDrafts);
+    }
+
+    /** One past the last position that was fed into the ring. */
+    public int fed() {
+        return fed;
+    }
+
+    /** The committed tokens that are yet to be fed. */
+    public int unfedRows() {
+        return known - fed;
+    }
+
+    /** The committed tokens that were not cached at the start. */
+    public int uncachedRows() {
+        return known - cachedAtStart;
+    }
+
+    /** The size of the last chunk that was fed; 0 before the first. */
+    public int lastChunkRows() {
+        return lastChunkRows;
     }
 
     /** False while the row at this position waits for the vision encoder, which is no stall. */
@@ -335,8 +347,7 @@ public final class HeadGeneration {
         }
         if (position > acked) {
             repair.onProgress();
-            chunksMerge = coversSeveralChunks(Math.max(acked, cachedAtStart), position);
-            acknowledgedOnRoute = true;
+
             acked = position;
             reportPrefill(position);
         }
@@ -345,15 +356,11 @@ public final class HeadGeneration {
         }
     }
 
-    /** The first acknowledgement on a route may also cover a replay, and an image is one chunk. */
-    private boolean coversSeveralChunks(int from, int to) {
-        return acknowledgedOnRoute && to - from > chunkRows && images.spans().at(from) == null;
-    }
-
     /**
      * Feeds the tokens again from this position, because no stage can replay their hidden states.
      */
     public void rewind(int position) {
+        rewoundRows = Math.max(rewoundRows, fed - Math.max(acked, cachedAtStart));
         boolean wasPipelined = pipeline.isActive();
         pipeline.endLine();
         drafter.discardDrafts();
@@ -412,8 +419,7 @@ public final class HeadGeneration {
     public void onRerouted(SealedTicket next, int held, long repairNanos, long nowNanos) {
         ticket = next.ticket();
         pipeline.onRerouted();
-        acknowledgedOnRoute = false;
-        chunksMerge = false;
+
         skipHeldPositions(held);
         routeMonitor.onRerouted(ticket.stages().size(), nowNanos);
         sink.onRerouted(next, TimeUnit.NANOSECONDS.toMicros(repairNanos));
@@ -483,11 +489,6 @@ public final class HeadGeneration {
         boolean overloaded = problem.kind() == Problem.Kind.OVERLOADED;
         // With no progress to lose, the coordinator selects another route or reports the overload.
         return problem.kind().retryable() && !(overloaded && (fresh || preemptible));
-    }
-
-    /** The median of the recent round trips through the route; 0 before the first. */
-    public long roundTripNanos() {
-        return routeMonitor.medianRoundTripNanos();
     }
 
     /** The epoch in which the generation started on this head. */

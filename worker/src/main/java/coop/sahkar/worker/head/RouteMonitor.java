@@ -269,7 +269,7 @@ public final class RouteMonitor {
     }
 
     /** The median of the recent round trips; 0 before the first. */
-    long medianRoundTripNanos() {
+    private long medianRoundTripNanos() {
         return roundTrips.stream().sorted().skip(roundTrips.size() / 2).findFirst().orElse(0L);
     }
 

@@ -4,11 +4,9 @@ import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Wire;
-import coop.sahkar.proto.v1.CostSurvey;
 import coop.sahkar.proto.v1.DraftFrame;
 import coop.sahkar.proto.v1.DraftFrames;
 import coop.sahkar.proto.v1.DraftsLost;
-import coop.sahkar.worker.stage.RouteCost;
 import coop.sahkar.worker.stage.StageMessage;
 
 /** Converts the messages of pipelined speculation to and from protobuf. */
@@ -69,46 +67,6 @@ final class DraftAdapter {
                         .toList(),
                 codec,
                 wire.getHidden().asReadOnlyByteBuffer());
-    }
-
-    static CostSurvey toWire(StageMessage.CostSurvey survey) {
-        RouteCost cost = survey.cost();
-        return CostSurvey.newBuilder()
-                .setSessionHigh(survey.session().high())
-                .setSessionLow(survey.session().low())
-                .setEpoch(survey.epoch())
-                .setRound(survey.round())
-                .setBranches(cost.branches())
-                .setBatchMicros(cost.batchMicros())
-                .setRowMicros(cost.rowMicros())
-                .setMaxBatchMicros(cost.maxBatchMicros())
-                .setMaxComputeRowMicros(cost.maxComputeRowMicros())
-                .setMaxLinkRowMicros(cost.maxLinkRowMicros())
-                .setWaitedMicros(survey.waitedMicros())
-                .build();
-    }
-
-    static StageMessage.CostSurvey fromWire(CostSurvey wire, RingSession session, String sender)
-            throws LinkViolation {
-        if (session.stage == 0) {
-            session.requireTail(sender, "a cost survey");
-        } else {
-            session.requirePrevious(sender, "a cost survey");
-        }
-        RouteCost cost =
-                new RouteCost(
-                        Math.max(0, wire.getBranches()),
-                        Math.max(0, wire.getBatchMicros()),
-                        Math.max(0, wire.getRowMicros()),
-                        Math.max(0, wire.getMaxBatchMicros()),
-                        Math.max(0, wire.getMaxComputeRowMicros()),
-                        Math.max(0, wire.getMaxLinkRowMicros()));
-        return new StageMessage.CostSurvey(
-                session.ticket.session(),
-                wire.getEpoch(),
-                wire.getRound(),
-                cost,
-                Math.max(0, wire.getWaitedMicros()));
     }
 
     static DraftsLost toWire(StageMessage.DraftsLost lost) {

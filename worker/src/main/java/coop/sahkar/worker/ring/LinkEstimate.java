@@ -96,6 +96,11 @@ public final class LinkEstimate {
         return roundTripNanos;
     }
 
+    /** The one-way delay without a queue. */
+    long delayNanos() {
+        return shortestRoundTripNanos / 2;
+    }
+
     /** Judged by the shortest recent round trip, since a busy peer only lengthens them. */
     boolean isDistant() {
         return shortestRoundTripNanos > DISTANT_NANOS;

@@ -133,6 +133,10 @@ final class OutboundLink {
         return !welcomed || level.includes(LinkLevel.FLOW_CONTROL);
     }
 
+    synchronized long delayNanos() {
+        return estimate.delayNanos();
+    }
+
     synchronized double nanosPerByte() {
         return estimate.nanosPerByte();
     }

@@ -177,6 +177,12 @@ final class OutboundLinks implements Links {
     }
 
     @Override
+    public long delayNanos(RouteStage to) {
+        OutboundLink link = existingLink(PeerAddress.of(to));
+        return link == null ? 0 : link.delayNanos();
+    }
+
+    @Override
     public double nanosPerByte(RouteStage to) {
         OutboundLink link = existingLink(PeerAddress.of(to));
         return link == null ? 0 : link.nanosPerByte();

@@ -319,7 +319,8 @@ public final class RingMessageDecoder {
                 wire.getHidden().asReadOnlyByteBuffer(),
                 Math.max(0, wire.getComputedMicros()),
                 drafts(wire, sender),
-                wire.getCameTrueList().stream().mapToInt(Integer::intValue).toArray());
+                wire.getCameTrueList().stream().mapToInt(Integer::intValue).toArray(),
+                Math.max(0, wire.getChunkEnd()));
     }
 
     private @Nullable StageMessage draftFrames(DraftFrames wire, int block, String sender)
@@ -340,7 +341,7 @@ public final class RingMessageDecoder {
             throws LinkViolation {
         RingSession session =
                 find(wire.getSessionHigh(), wire.getSessionLow(), wire.getEpoch(), block);
-        return session == null ? null : DraftAdapter.fromWire(wire, session, sender);
+        return session == null ? null : CostAdapter.fromWire(wire, session, sender);
     }
 
     private @Nullable StageMessage draftsLost(DraftsLost wire, int block, String sender)

@@ -49,7 +49,7 @@ public final class RingMessageEncoder {
             case StageMessage.Frames frames -> wire.setFrames(frames(frames, codec));
             case StageMessage.DraftFrames frames ->
                     wire.setDraftFrames(DraftAdapter.toWire(frames));
-            case StageMessage.CostSurvey survey -> wire.setCostSurvey(DraftAdapter.toWire(survey));
+            case StageMessage.CostSurvey survey -> wire.setCostSurvey(CostAdapter.toWire(survey));
             case StageMessage.DraftsLost lost -> wire.setDraftsLost(DraftAdapter.toWire(lost));
             case StageMessage.Tokens tokens -> wire.setTokens(tokens(tokens));
             case StageMessage.Progress p ->
@@ -238,6 +238,7 @@ public final class RingMessageEncoder {
                         .setCodec(Wire.toWire(frame.codec()))
                         .setComputedMicros(frame.computedMicros())
                         .setDrafts(frame.drafts())
+                        .setChunkEnd(frame.chunkEnd())
                         .setHidden(UnsafeByteOperations.unsafeWrap(frame.hidden()));
         for (int token : frame.tokens()) {
             wire.addTokens(token);

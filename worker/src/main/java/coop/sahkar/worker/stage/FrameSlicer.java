@@ -1,5 +1,6 @@
 package coop.sahkar.worker.stage;
 
+import coop.sahkar.proto.Limits;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -11,6 +12,11 @@ public final class FrameSlicer {
     private static final int[] NONE = {};
 
     private FrameSlicer() {}
+
+    /** Returns the most positions in a frame, in any codec. */
+    public static int maxRows(int width) {
+        return Math.min(Limits.MAX_FRAME_POSITIONS, Limits.MAX_FRAME_BYTES / (width * Float.BYTES));
+    }
 
     /**
      * Returns positions {@code [first, end)} of a frame, sharing its bytes. The slice requests a
@@ -36,7 +42,8 @@ public final class FrameSlicer {
                 hidden.order(ByteOrder.LITTLE_ENDIAN),
                 frame.computedMicros(),
                 first < frame.confirmedEnd() ? Math.max(0, end - frame.confirmedEnd()) : 0,
-                first == frame.firstPosition() ? frame.acceptedDrafts() : NONE);
+                first == frame.firstPosition() ? frame.acceptedDrafts() : NONE,
+                frame.chunkEnd());
     }
 
     /**
@@ -66,6 +73,7 @@ public final class FrameSlicer {
                 hidden.flip().asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN),
                 0,
                 drafts,
-                first.acceptedDrafts());
+                first.acceptedDrafts(),
+                0);
     }
 }

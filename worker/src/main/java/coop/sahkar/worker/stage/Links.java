@@ -30,6 +30,11 @@ public interface Links {
         return 0;
     }
 
+    /** Returns the measured one-way delay to a peer; 0 if it is unknown. */
+    default long delayNanos(RouteStage to) {
+        return 0;
+    }
+
     /**
      * Returns true if prefill and replay for a peer should wait, because its send queue is long.
      */

@@ -20,6 +20,9 @@ public record RouteCost(
     /** The cost of no stages. */
     public static final RouteCost ZERO = new RouteCost(Integer.MAX_VALUE, 0, 0, 0, 0, 0);
 
+    /** The same, for a generation that sends no draft trees. */
+    public static final RouteCost NO_DRAFTS = new RouteCost(0, 0, 0, 0, 0, 0);
+
     /** Returns the cost of one stage and its link. */
     public static RouteCost ofStage(
             int branches, double batchNanos, double computeRowNanos, double linkRowNanos) {

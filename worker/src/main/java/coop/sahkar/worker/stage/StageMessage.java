@@ -131,6 +131,8 @@ public sealed interface StageMessage
      *     without {@code wantToken}
      * @param acceptedDrafts the accepted draft tokens directly before the first position; must not
      *     be modified
+     * @param chunkEnd one past the last position of the prompt chunk that the head has planned as
+     *     one batch; 0 for a decode step, a replay, or an older sender
      */
     @SuppressWarnings("ArrayRecordComponent")
     record Frame(
@@ -143,7 +145,8 @@ public sealed interface StageMessage
             ByteBuffer hidden,
             int computedMicros,
             int drafts,
-            int[] acceptedDrafts) {
+            int[] acceptedDrafts,
+            int chunkEnd) {
         private static final int[] NONE = {};
 
         /** Creates a frame without draft tokens and with an unknown compute time. */
@@ -155,7 +158,7 @@ public sealed interface StageMessage
                 boolean wantToken,
                 HiddenCodec codec,
                 ByteBuffer hidden) {
-            this(session, epoch, firstPosition, tokens, wantToken, codec, hidden, 0, 0, NONE);
+            this(session, epoch, firstPosition, tokens, wantToken, codec, hidden, 0, 0, NONE, 0);
         }
 
         /** One past the last position. */
@@ -183,19 +186,23 @@ public sealed interface StageMessage
             }
             ByteBuffer f32 = HiddenStates.toF32(hidden, codec);
             HiddenCodec chosen = HiddenStates.codecFor(f32, tokens.length, linkCodec);
-            return chosen == codec
-                    ? this
-                    : new Frame(
-                            session,
-                            epoch,
-                            firstPosition,
-                            tokens,
-                            wantToken,
-                            chosen,
-                            HiddenStates.encode(f32, chosen),
-                            computedMicros,
-                            drafts,
-                            acceptedDrafts);
+            return chosen == codec ? this : encodedAs(chosen, HiddenStates.encode(f32, chosen));
+        }
+
+        /** Returns a copy with the same hidden states in other bytes. */
+        public Frame encodedAs(HiddenCodec newCodec, ByteBuffer bytes) {
+            return new Frame(
+                    session,
+                    epoch,
+                    firstPosition,
+                    tokens,
+                    wantToken,
+                    newCodec,
+                    bytes,
+                    computedMicros,
+                    drafts,
+                    acceptedDrafts,
+                    chunkEnd);
         }
     }
 
@@ -277,13 +284,21 @@ public sealed interface StageMessage
             implements StageMessage, SessionMessage {}
 
     /**
-     * Travels around the ring and collects what drafts cost.
+     * Travels around the ring and collects what batches cost.
      *
      * @param round identifies the head's request
-     * @param cost of the stages and links so far
+     * @param cost what drafts cost in the stages and links so far
+     * @param hops those stages in their order; an older worker drops the ones before it, and adds
+     *     none
      * @param waitedMicros how long the message has waited in those stages
      */
-    record CostSurvey(SessionId session, int epoch, int round, RouteCost cost, int waitedMicros)
+    record CostSurvey(
+            SessionId session,
+            int epoch,
+            int round,
+            RouteCost cost,
+            List<HopCost> hops,
+            int waitedMicros)
             implements StageMessage, SessionMessage {}
 
     /**

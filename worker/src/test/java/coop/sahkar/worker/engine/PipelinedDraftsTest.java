@@ -41,8 +41,7 @@ class PipelinedDraftsTest {
     private static final List<RouteStage> ROUTE = Routes.even(3);
 
     private static RingSimulation ring(long seed, boolean recurrent) {
-        RingSimulation ring =
-                new RingSimulation(seed, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 7));
+        RingSimulation ring = new RingSimulation(seed, EngineLimits.DEFAULT, new BatchPolicy(8, 7));
         ring.distant = true;
         ring.drafting = true;
         ring.recurrent = recurrent;
@@ -114,7 +113,12 @@ class PipelinedDraftsTest {
                 message ->
                         message instanceof CostSurvey survey
                                 ? new CostSurvey(
-                                        survey.session(), survey.epoch() + 1, 0, survey.cost(), 0)
+                                        survey.session(),
+                                        survey.epoch() + 1,
+                                        0,
+                                        survey.cost(),
+                                        List.of(),
+                                        0)
                                 : message;
 
         generate(ring);

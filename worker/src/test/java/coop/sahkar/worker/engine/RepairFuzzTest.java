@@ -91,7 +91,7 @@ class RepairFuzzTest {
                         .closeTimeoutMillis(1)
                         .build();
         int rows = 1 + random.nextInt(9);
-        BatchPolicy policy = new BatchPolicy(rows, Math.ceilDiv(rows, 2), 1, 4, rows / 2);
+        BatchPolicy policy = new BatchPolicy(rows, rows / 2);
         ring = new RingSimulation(seed, limits, policy);
         ring.drafting = true;
         ring.recurrent = seed % 4 == 3;

@@ -232,7 +232,7 @@ public final class RingSimulation {
                             out,
                             limits,
                             logs,
-                            policy.forStage(rows.capacity()),
+                            policy,
                             metrics,
                             () -> nowNanos,
                             this::requestRoute);
@@ -249,7 +249,7 @@ public final class RingSimulation {
     }
 
     public RingSimulation(long seed) {
-        this(seed, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 3));
+        this(seed, EngineLimits.DEFAULT, new BatchPolicy(8, 3));
     }
 
     /** Limits the boundary logs of workers that are added later. */
@@ -506,6 +506,7 @@ public final class RingSimulation {
                             survey.epoch(),
                             survey.round(),
                             survey.cost(),
+                            survey.hops(),
                             -DISTANT_MICROS);
         }
         worker(receiver(link)).core.accept(message, nowNanos);

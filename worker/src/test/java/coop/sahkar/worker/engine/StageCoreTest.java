@@ -41,7 +41,7 @@ class StageCoreTest {
 
     @Test
     void aComputedBatchYieldsFramesForTheNextStage() throws StageException {
-        ScheduledBatch batch = middle.core.schedule(0);
+        ScheduledBatch batch = middle.core.schedule();
         middle.stage.compute(batch.rows());
         BatchOutput output = middle.core.update(batch, new BatchResult.Computed(1_000, 1_000));
 
@@ -55,7 +55,7 @@ class StageCoreTest {
 
     @Test
     void aRejectedBatchYieldsAFailureForTheHeadAndACloseForTheNextStage() {
-        ScheduledBatch batch = middle.core.schedule(0);
+        ScheduledBatch batch = middle.core.schedule();
         BatchOutput output =
                 middle.core.update(
                         batch, new BatchResult.Rejected(new StageException("no memory")));
@@ -72,8 +72,8 @@ class StageCoreTest {
 
     @Test
     void scheduleAndUpdateMustAlternate() {
-        ScheduledBatch batch = middle.core.schedule(0);
-        assertThatIllegalStateException().isThrownBy(() -> middle.core.schedule(0));
+        ScheduledBatch batch = middle.core.schedule();
+        assertThatIllegalStateException().isThrownBy(() -> middle.core.schedule());
 
         BatchResult result = new BatchResult.Rejected(new StageException("no memory"));
         middle.core.update(batch, result);

@@ -74,7 +74,7 @@ class StageEngineTest {
                         links,
                         limits,
                         LogStorage.inMemory(1 << 20),
-                        new BatchPolicy(8, 4, 2, 4, 3),
+                        new BatchPolicy(8, 3),
                         (state, reason) -> states.add(id + " " + state + reason),
                         RouteProvider.NONE,
                         time);

@@ -27,7 +27,7 @@ class TokenEncryptionTest {
     private static final List<RouteStage> ROUTE = Routes.even(4);
 
     private final RingSimulation ring =
-            new RingSimulation(1, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 7))
+            new RingSimulation(1, EngineLimits.DEFAULT, new BatchPolicy(8, 7))
                     .with(ROUTE, 2000, 32)
                     .with(SpareRouting.spares(ROUTE, 1), 2000, 32);
     private final SpareRouting routing = new SpareRouting(ring, new Random(1));

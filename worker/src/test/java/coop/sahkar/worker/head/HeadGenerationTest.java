@@ -32,7 +32,7 @@ class HeadGenerationTest {
                 GenerationStartFixture.of(
                         TICKET, Routes.sampling(1), PROMPT, committed, maxTokens, text, sink, 1, 0);
         HeadGeneration generation =
-                new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, 1, micros(0));
+                new HeadGeneration(start, new LetterVocabulary(), STALL_MILLIS, 1, micros(0));
         generation.begin();
         return generation;
     }
@@ -42,9 +42,9 @@ class HeadGenerationTest {
     }
 
     private static void feedAll(HeadGeneration generation) {
-        for (Chunk next = generation.nextChunk(0, micros(0));
+        for (Chunk next = generation.nextChunk(4, 8, 0, micros(0));
                 next != null;
-                next = generation.nextChunk(0, micros(0))) {
+                next = generation.nextChunk(4, 8, 0, micros(0))) {
             generation.onProgress(next.firstPosition() + next.tokens().length, 0);
         }
     }
@@ -61,16 +61,16 @@ class HeadGenerationTest {
     @Test
     void thePromptIsSentInChunksWithAtMostTwoInFlight() {
         HeadGeneration generation = generation(NONE, 5, List.of());
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("0+4");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("4+4");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("none");
         generation.onProgress(4, 0);
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("8+2?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("8+2?");
         generation.onProgress(8, 0);
         assertThat(sink.prefilled).containsExactly(4, 8);
         onToken(generation, 10, 3, 0);
         assertThat(sink.prefilled).containsExactly(4, 8, 10);
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("10+1?");
     }
 
     @Test
@@ -88,8 +88,6 @@ class HeadGenerationTest {
                 new HeadGeneration(
                         reconnected.resumeFrom(new PastTurn(past, List.of())),
                         new LetterVocabulary(),
-                        4,
-                        2,
                         STALL_MILLIS,
                         1,
                         micros(0));
@@ -105,19 +103,19 @@ class HeadGenerationTest {
     void theNextTurnStartsAfterTheCachedPrefix() {
         HeadGeneration generation = generation(NONE, 5, List.of());
         generation.onCacheHit(9);
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("9+1?");
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("9+1?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("none");
     }
 
     @Test
     void aRewindIntoTheCachedPrefixRespectsTheChunkWindow() {
         HeadGeneration generation = generation(NONE, 5, List.of());
         generation.onCacheHit(9);
-        generation.nextChunk(0, micros(0));
+        generation.nextChunk(4, 8, 0, micros(0));
         generation.rewind(0);
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("0+4");
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("4+4");
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("none");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("0+4");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("4+4");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("none");
     }
 
     @Test
@@ -142,7 +140,7 @@ class HeadGenerationTest {
         assertThat(sink.text.toString()).isEqualTo("A");
         assertThat(sink.end).isEqualTo(GenerationEndFixture.of(false, 10, 2, 300, 200, 0, 0, 0));
         assertThat(generation.isDone()).isTrue();
-        assertThat(generation.nextChunk(0, micros(0))).isNull();
+        assertThat(generation.nextChunk(4, 8, 0, micros(0))).isNull();
     }
 
     @Test
@@ -161,7 +159,7 @@ class HeadGenerationTest {
                         1,
                         0);
         HeadGeneration generation =
-                new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, 1, micros(0));
+                new HeadGeneration(start, new LetterVocabulary(), STALL_MILLIS, 1, micros(0));
         feedAll(generation);
         onToken(generation, 10, 2, 0);
         onToken(generation, 11, 3, 0);
@@ -223,10 +221,10 @@ class HeadGenerationTest {
         HeadGeneration generation = generation(NONE, 5, List.of());
         feedAll(generation);
         onToken(generation, 10, 7, 0);
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("10+1?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("10+1?");
         generation.rewind(5);
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("5+4");
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("9+2?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("5+4");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("9+2?");
         onToken(generation, 11, 8, 0);
         generation.flushDeltas();
         assertThat(sink.tokens).containsExactly(7, 8);
@@ -285,31 +283,50 @@ class HeadGenerationTest {
                 GenerationStartFixture.of(
                         TICKET, Routes.sampling(1), prompt, NONE, maxTokens, text, sink, 1, 0);
         HeadGeneration generation =
-                new HeadGeneration(
-                        start, new LetterVocabulary(), 32, 2, STALL_MILLIS, 1, micros(0));
+                new HeadGeneration(start, new LetterVocabulary(), STALL_MILLIS, 1, micros(0));
         generation.begin();
-        assertThat(describe(generation.nextChunk(8, micros(0)))).isEqualTo("0+20?");
+        assertThat(describe(generation.nextChunk(32, 64, 8, micros(0)))).isEqualTo("0+20?");
         generation.onToken(token(20, 1), micros(10));
         return generation;
     }
 
     @Test
+    void aRetransmissionGetsAsFarAsTheOriginalEvenIfTheWindowHasShrunk() {
+        GenerationStart start =
+                Routes.start(
+                        Routes.ticket(1, 1, Routes.even(3), 40),
+                        1,
+                        Routes.prompt(30, 1),
+                        1,
+                        new RecordingSink());
+        HeadGeneration generation =
+                new HeadGeneration(start, new LetterVocabulary(), STALL_MILLIS, 1, micros(0));
+        for (int windowRows : List.of(12, 4)) {
+            for (String expected : List.of("0+4", "4+4", "8+4", "none")) {
+                assertThat(describe(generation.nextChunk(4, windowRows, 0, micros(0))))
+                        .isEqualTo(expected);
+            }
+            generation.retransmit();
+        }
+    }
+
+    @Test
     void acceptedDraftTokensAreNotFedAgain() {
         HeadGeneration generation = repeating(10);
-        Chunk drafted = generation.nextChunk(3, micros(0));
+        Chunk drafted = generation.nextChunk(32, 64, 3, micros(0));
         assertThat(drafted).isNotNull();
         assertThat(drafted.tokens()).startsWith(1, 2, 3);
         assertThat(drafted.drafts()).isBetween(2, 3);
         generation.onToken(token(21, 2), micros(20));
         generation.onToken(token(22, 9), micros(20));
         // The token at 21 is already in the ring; the one at 22 replaces the rejected draft token.
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("22+1?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("22+1?");
         assertThat(generation.draftsAccepted()).isEqualTo(1);
     }
 
     @Test
     void noDraftTokensAreSentBeyondMaxTokens() {
-        Chunk drafted = repeating(4).nextChunk(8, micros(0));
+        Chunk drafted = repeating(4).nextChunk(32, 64, 8, micros(0));
         assertThat(drafted).isNotNull();
         assertThat(drafted.drafts()).isLessThanOrEqualTo(2); // positions 21, 22; 23 is the last
     }
@@ -317,9 +334,9 @@ class HeadGenerationTest {
     @Test
     void afterARewindAllIsFedAgain() {
         HeadGeneration generation = repeating(10);
-        assertThat(generation.nextChunk(3, micros(0))).isNotNull();
+        assertThat(generation.nextChunk(32, 64, 3, micros(0))).isNotNull();
         generation.rewind(20);
         generation.onToken(token(21, 2), micros(20));
-        assertThat(describe(generation.nextChunk(0, micros(0)))).isEqualTo("20+2?");
+        assertThat(describe(generation.nextChunk(4, 8, 0, micros(0)))).isEqualTo("20+2?");
     }
 }

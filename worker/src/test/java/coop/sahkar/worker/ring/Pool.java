@@ -179,7 +179,8 @@ final class Pool implements AutoCloseable {
                 hidden.asReadOnlyBuffer(),
                 COMPUTED_MICROS,
                 Math.min(count - 1, 2),
-                new int[] {5, 3});
+                new int[] {5, 3},
+                0);
     }
 
     static StageMessage.Frames frames(StageMessage.Frame... frames) {

@@ -37,7 +37,7 @@ class RingFaultTest {
     private final RecordingSink sink = new RecordingSink();
 
     private RingSimulation ring(long logBytes) {
-        return new RingSimulation(11, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 3))
+        return new RingSimulation(11, EngineLimits.DEFAULT, new BatchPolicy(8, 3))
                 .logs(logBytes, 0, 160)
                 .with(ROUTE, 300, 4);
     }

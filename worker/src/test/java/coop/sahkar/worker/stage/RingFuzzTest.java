@@ -95,7 +95,7 @@ public class RingFuzzTest {
 
     /** In these seeds, a stage loses the rows whose credit its upstream stage waits for. */
     @ParameterizedTest
-    @ValueSource(ints = {319, 1969, 2086})
+    @ValueSource(ints = {102, 319, 668})
     void aStageWhoseCreditNeverReturnsIsBlamedAndTheGenerationResumes(int seed) {
         assertThat(runScenario(seed).blames()).isPositive();
     }
@@ -176,7 +176,7 @@ public class RingFuzzTest {
     }
 
     private static BatchPolicy policy(int rows) {
-        return new BatchPolicy(rows, Math.ceilDiv(rows, 2), 1, 4, rows / 2);
+        return new BatchPolicy(rows, rows / 2);
     }
 
     private static void runSteps(RingSimulation ring, int steps) {

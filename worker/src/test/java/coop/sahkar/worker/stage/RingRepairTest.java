@@ -44,7 +44,7 @@ class RingRepairTest {
     private SpareRouting routing = new SpareRouting(ring, new Random(4));
 
     private static RingSimulation ring(long logBytes, int diskPages) {
-        return new RingSimulation(11, EngineLimits.DEFAULT, new BatchPolicy(8, 4, 2, 4, 3))
+        return new RingSimulation(11, EngineLimits.DEFAULT, new BatchPolicy(8, 3))
                 .logs(logBytes, diskPages, 160)
                 .with(ROUTE, 300, 4)
                 .with(SpareRouting.spares(ROUTE, 2), 300, 4);
@@ -82,7 +82,7 @@ class RingRepairTest {
     private void stretchTimeouts() {
         EngineLimits limits = EngineLimits.DEFAULT.withTimeoutFactor(TestDefaults.TIMEOUT_FACTOR);
         ring =
-                new RingSimulation(11, limits, new BatchPolicy(8, 4, 2, 4, 3))
+                new RingSimulation(11, limits, new BatchPolicy(8, 3))
                         .with(ROUTE, 300, 4)
                         .with(SpareRouting.spares(ROUTE, 1), 300, 4);
         routing = new SpareRouting(ring, new Random(4));

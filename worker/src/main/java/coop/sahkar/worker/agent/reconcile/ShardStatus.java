@@ -5,6 +5,7 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.worker.engine.session.StageStats;
+import coop.sahkar.worker.ring.CostAdapter;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -63,6 +64,9 @@ public record ShardStatus(
                     .setResting(stats.cachedSessions())
                     .setRestingCells(stats.cachedCells())
                     .setRowsReused(stats.rowsReused());
+            if (stats.times() != null) {
+                report.setBatchTimes(CostAdapter.toWire(stats.times()));
+            }
         }
         return report.build();
     }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine.batch;
 
 import coop.sahkar.proto.ComputeFaults;
+import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.engine.session.BatchSlice;
@@ -39,9 +40,12 @@ public final class BatchOutputReader {
         this.sessions = sessions;
     }
 
-    /** Returns a slice's hidden states as a frame for the next stage. */
-    public Frame frame(BatchSlice slice, int computeMicros) {
-        return slice.toFrame(stage.hiddenStates(), stage.shape().width(), computeMicros);
+    /**
+     * Returns a slice's hidden states as frames in the link's codec, so that the boundary log keeps
+     * the bits that the next stage receives.
+     */
+    public List<Frame> frames(BatchSlice slice, HiddenCodec codec, int computeMicros) {
+        return slice.toFrames(stage.hiddenStates(), stage.shape().width(), codec, computeMicros);
     }
 
     /**

@@ -1,7 +1,6 @@
 package coop.sahkar.worker.engine.batch;
 
-import static coop.sahkar.worker.head.AttentionTiles.ATTENTION_ROWS;
-import static coop.sahkar.worker.head.AttentionTiles.SHORT_CONTEXT;
+import static coop.sahkar.worker.stage.StageTimes.TILE_ROWS;
 
 import coop.sahkar.proto.Limits;
 import coop.sahkar.worker.engine.session.BatchSlice;
@@ -13,7 +12,6 @@ import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageShape;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -21,7 +19,7 @@ import java.util.Set;
 /**
  * Selects the rows of the next batch: decode rows first, then prefill chunks, then draft trees,
  * each in the order in which sessions became ready. Short prompts go before long ones and before
- * embeddings, and a {@link PrefillPacer} shrinks or spaces chunks while sessions are decoding. A
+ * embeddings. A {@link BatchSizer} says how many, and a {@link PrefillPacer} spaces chunks. A
  * {@link Stage#recurrent} stage alternates between prefill, one chunk at a time, and either decode
  * rows or one session's drafts. The rows of an image share a batch with no others.
  */
@@ -32,35 +30,37 @@ public final class BatchScheduler {
     /** While short prompts keep coming, long ones get one row for every so many of theirs. */
     private static final int SHORT_ROWS_PER_LONG_ROW = 4;
 
-    /** With fewer rows, llama.cpp computes weights in RAM on the CPU instead of uploading them. */
-    private static final int MIN_UPLOAD_ROWS = 32;
+    /** From this depth on, the attention of a partial tile is a noticeable part of a chunk. */
+    private static final int SHORT_CONTEXT = 400;
 
     /** The most rows with logits at the end of a prompt: its last token and drafts. */
     private static final int STEP_ROWS = 1 + Limits.MAX_DRAFTS;
 
     private final StageShape shape;
-    private final BatchPolicy policy;
+    private final BatchSizer sizer;
     private final BatchInput rows;
     private final Set<StageSession> ready = new LinkedHashSet<>();
     private final boolean recurrent;
     private final boolean mixesSequences;
     private final boolean uploadsWeights;
-    private final BatchWidthTuner widthTuner = new BatchWidthTuner();
+
     private final PrefillPacer pacer = new PrefillPacer();
+    private final DecodeWindow decodeWindow = new DecodeWindow();
+    private DecodeWindow.Grouping grouping = DecodeWindow.Grouping.SINGLE;
     private boolean lastWasPrefill;
-    private boolean lastHadLongContext;
-    private boolean paused;
+
+    private long nowNanos;
     private long lastBatchAtNanos;
 
     /** The rows by which short prompts have exceeded their share while long ones waited. */
     private int overtakingRows;
 
-    public BatchScheduler(Stage stage, BatchPolicy policy, BatchInput rows) {
+    public BatchScheduler(Stage stage, BatchSizer sizer, BatchInput rows) {
         this.shape = stage.shape();
         this.recurrent = stage.recurrent();
         this.mixesSequences = stage.mixesSequences();
         this.uploadsWeights = stage.uploadsWeights();
-        this.policy = policy;
+        this.sizer = sizer;
         this.rows = rows;
     }
 
@@ -74,24 +74,69 @@ public final class BatchScheduler {
     }
 
     /**
-     * True if rows are waiting, other than those of prompts that are paused or lack credit. Call
-     * before {@link #pick}.
+     * True if rows are waiting, other than those that are paused, lack credit or wait for the rest
+     * of their batch. Call before {@link #pick}.
      */
     public boolean hasWork(List<StageSession> all, long nowNanos) {
+        this.nowNanos = nowNanos;
         ready.removeIf(session -> waitingRows(session) == 0);
-        if (pacer.isPaused(nowNanos) && all.stream().noneMatch(StageSession::isPastPrompt)) {
+        if (pacer.isPaused(nowNanos)
+                && ready.stream()
+                        .noneMatch(session ->
+                                isPrefilling(session) && sizer.chatNanos(session, all) > 0)) {
             pacer.onNoneDecoding(nowNanos - lastBatchAtNanos);
         }
-        paused = pacer.isPaused(nowNanos);
-        return !ready.stream().allMatch(this::isPaused);
+        int decodes = 0;
+        boolean hasOtherRows = false;
+        for (StageSession session : ready) {
+            if (!session.isDecoding() || !shape.isHead() || !mixesSequences) {
+                hasOtherRows |= !mustWait(session);
+            } else if (decodes++ == 0) {
+                grouping = sizer.grouping(session, all);
+            }
+        }
+        return hasOtherRows || (decodes > 0 && !decodeWindow.mustWait(decodes, grouping, nowNanos));
     }
 
-    private boolean isPaused(StageSession session) {
-        return lacksCredit(session)
-                || (paused
-                        && isPrefilling(session)
-                        && hasLongContext(session)
-                        && !isShort(session));
+    private boolean mustWait(StageSession session) {
+        return isPrefilling(session)
+                && (lacksCredit(session)
+                        || awaitsRestOfChunk(session)
+                        || (pacer.isPaused(nowNanos) && isPaced(session)));
+    }
+
+    /** A short prompt is never paused, but the end of a long one is. */
+    private static boolean isPaced(StageSession session) {
+        HeadGeneration generation = session.generation();
+        return generation != null
+                && (!isShort(session) || generation.uncachedRows() > SHORT_PROMPT_ROWS);
+    }
+
+    /**
+     * A wide chunk comes in several frames. The next is worth waiting for as long as a batch costs.
+     */
+    private boolean awaitsRestOfChunk(StageSession session) {
+        int planned = plannedRows(session);
+        return session.waitingRows() < planned
+                && planned >= TILE_ROWS
+                && nowNanos - session.lastRowsNanos() < sizer.times().wide().batchNanos();
+    }
+
+    /** Returns the next batch of the head's chunk; 0 for a replay, or if the head is older. */
+    private int plannedRows(StageSession session) {
+        int chunk = session.chunkRows();
+        return chunk == 0 ? 0 : Math.ceilDiv(chunk, Math.ceilDiv(chunk, sizer.times().maxRows()));
+    }
+
+    private int nextRows(StageSession prompt, List<StageSession> all) {
+        int planned = plannedRows(prompt);
+        if (planned > 0) {
+            return planned;
+        }
+        double chatNanos = sizer.chatNanos(prompt, all);
+        return chatNanos == 0
+                ? Math.min(prompt.waitingRows(), sizer.times().maxRows())
+                : sizer.batchRows(prompt, prompt.waitingRows(), chatNanos);
     }
 
     private static boolean lacksCredit(StageSession session) {
@@ -100,7 +145,11 @@ public final class BatchScheduler {
 
     /** Returns the queued rows of all sessions. */
     public int waitingRows() {
-        return ready.stream().mapToInt(BatchScheduler::waitingRows).sum();
+        int sum = 0;
+        for (StageSession session : ready) {
+            sum += waitingRows(session);
+        }
+        return sum;
     }
 
     private static int waitingRows(StageSession session) {
@@ -114,43 +163,26 @@ public final class BatchScheduler {
     /**
      * Fills the row buffer with the next batch; picked sessions move to the back of the queue. The
      * batch is empty if only drafts were waiting and none of them fits.
-     *
-     * @param nowNanos the time by which the throughput of batch widths is compared
      */
-    public ScheduledBatch pick(List<StageSession> all, long nowNanos) {
+    public ScheduledBatch pick(List<StageSession> all) {
         rows.clear();
         List<BatchSlice> slices = new ArrayList<>();
         List<DraftSlice> drafts = new ArrayList<>();
-        List<StageSession> prompts = prefillOrder();
-        boolean prefillPending = !prompts.isEmpty();
-        boolean longContext = prefillPending && hasLongContext(prompts.getFirst());
-        StageSession nextDecode =
-                ready.stream().filter(session -> !isPrefilling(session)).findFirst().orElse(null);
-        int stages = maxRouteLength(all);
-        boolean prefillsNow = prefillPending && (nextDecode == null || !lastWasPrefill);
-        if (!recurrent && mixesSequences) {
-            // A few decode rows would add a whole attention tile to a chunk in a long context.
-            if (!(prefillsNow && (longContext || prompts.getFirst().isAtImage()))) {
-                pickDecodes(slices, all, stages, prefillsNow, nowNanos);
+        List<StageSession> prompts = new ArrayList<>();
+        List<StageSession> others = new ArrayList<>();
+        for (StageSession session : ready) {
+            if (!mustWait(session)) {
+                (isPrefilling(session) ? prompts : others).add(session);
             }
-            // Decode rows that have waited for a chunk do not wait for another in their own batch.
-            prefillsNow |= prefillPending && slices.isEmpty();
-            if (prefillsNow) {
-                pickPrefill(
-                        prompts,
-                        slices,
-                        all,
-                        shape.isHead() ? policy.enoughPrefillRows(stages) : shape.maxRows());
-            }
-        } else if (prefillsNow) {
-            pickPrefill(prompts, slices, all, 1);
-        } else if (nextDecode != null && nextDecode.isDecoding()) {
-            pickDecodes(slices, all, stages, false, nowNanos);
-        } else if (nextDecode != null) {
-            pickDrafts(nextDecode, slices, drafts);
         }
-        lastWasPrefill = prefillsNow;
-        lastHadLongContext = prefillsNow && longContext;
+        lastWasPrefill = !prompts.isEmpty() && pickWithPrompts(prompts, others, slices, all);
+        if (!lastWasPrefill && !others.isEmpty()) {
+            if (canMix() || others.getFirst().isDecoding()) {
+                pickDecodes(others, slices, 0);
+            } else {
+                pickDrafts(others.getFirst(), slices, drafts);
+            }
+        }
         slices.forEach(slice -> ready.add(slice.session()));
         if (!recurrent && rows.image() == null) {
             List.copyOf(ready).forEach(session -> pickDrafts(session, slices, drafts));
@@ -158,22 +190,52 @@ public final class BatchScheduler {
         return new ScheduledBatch(rows, slices, drafts);
     }
 
-    /** Records how long the last batch took. */
-    public void onComputed(List<StageSession> all, long nanos, long nowNanos) {
-        lastBatchAtNanos = nowNanos;
-        if (lastWasPrefill) {
-            pacer.onPrefill(rows.count(), lastHadLongContext, nanos);
-        } else {
-            pacer.onDecode(nanos);
+    private boolean canMix() {
+        return !recurrent && mixesSequences;
+    }
+
+    /** Picks prompt rows and the decode rows that can join them; false if it is not their turn. */
+    private boolean pickWithPrompts(
+            List<StageSession> prompts,
+            List<StageSession> others,
+            List<BatchSlice> slices,
+            List<StageSession> all) {
+        boolean shortFirst = overtakingRows < SHORT_PROMPT_ROWS;
+        prompts.sort(Comparator.comparing(session -> isShort(session) != shortFirst));
+        StageSession first = prompts.getFirst();
+        int chunk = nextRows(first, all);
+        int decodes = others.stream().mapToInt(StageSession::waitingRows).sum();
+        // A few decode rows would add a whole attention tile to a chunk in a long context.
+        boolean mixes =
+                canMix()
+                        && !first.isAtImage()
+                        && chunk + decodes <= shape.maxRows()
+                        && !(hasLongContext(first) && chunk + decodes > TILE_ROWS);
+        // Decode rows that have waited for a chunk do not wait for another, unless it is a whole
+        // prompt.
+        boolean brief = mixes && first.remainingPromptRows() <= Math.min(chunk, TILE_ROWS);
+        if (lastWasPrefill && !brief && (canMix() ? decodes > 0 : !others.isEmpty())) {
+            return false;
         }
-        for (StageSession session : all) {
+        if (mixes && decodes > 0) {
+            pickDecodes(others, slices, STEP_ROWS);
+        }
+        pickPrefill(canMix() ? prompts : List.of(first), chunk, slices, all);
+        return true;
+    }
+
+    /** Records how long a batch took. */
+    public void onComputed(
+            ScheduledBatch batch, List<StageSession> all, long nanos, long doneNanos) {
+        lastBatchAtNanos = doneNanos;
+        sizer.onComputed(rows, nanos);
+        for (BatchSlice slice : batch.slices()) {
+            StageSession session = slice.session();
+            session.markRowsComputed(doneNanos);
             HeadGeneration generation = session.generation();
-            if (generation != null && session.isPastPrompt()) {
-                pacer.onRoundTrip(generation.roundTripNanos());
-                if (lastHadLongContext) {
-                    pacer.pauseIfDue(maxRouteLength(all), nowNanos);
-                }
-                return;
+            if (generation != null && slice.chunkEnd() == slice.endPosition() && isPaced(session)) {
+                pacer.onChunk(
+                        sizer.cycle(session, generation.lastChunkRows(), all), nanos, doneNanos);
             }
         }
     }
@@ -197,114 +259,90 @@ public final class BatchScheduler {
         }
     }
 
+    /** A head divides its sessions into batches; other stages take all rows that have arrived. */
     private void pickDecodes(
-            List<BatchSlice> slices,
-            List<StageSession> all,
-            int stages,
-            boolean prefillPending,
-            long nowNanos) {
-        int decoding = shape.isHead() ? countDecoding(all) : 0;
-        int maxRows =
-                Math.min(
-                        decodeShare(decoding, stages),
-                        policy.decodeRows(shape.maxRows(), prefillPending));
-        Iterator<StageSession> queue = ready.iterator();
-        while (queue.hasNext() && rows.count() < maxRows && (mixesSequences || slices.isEmpty())) {
-            StageSession session = queue.next();
+            List<StageSession> queue, List<BatchSlice> slices, int reservedLogits) {
+        int maxSessions = !mixesSequences ? 1 : shape.isHead() ? grouping.rows() : queue.size();
+        for (StageSession session : queue) {
             int waitingRows = session.waitingRows();
-            if (session.isDecoding()
+            if (slices.size() < maxSessions
+                    && session.isDecoding()
                     && rows.count() + waitingRows <= shape.maxRows()
-                    && rows.hasLogitRoom(waitingRows + (prefillPending ? STEP_ROWS : 0))) {
+                    && rows.hasLogitRoom(waitingRows + reservedLogits)) {
                 slices.add(session.fill(rows, shape.width(), waitingRows, false));
-                queue.remove();
+                ready.remove(session);
             }
         }
-        if (shape.isHead()) {
-            widthTuner.onBatch(rows.count(), decoding, nowNanos);
+        if (shape.isHead() && !slices.isEmpty()) {
+            decodeWindow.onSent(slices.getFirst().session(), grouping, nowNanos);
         }
     }
 
+    /** Picks a chunk of the first prompt. If that ends it, the chunks of others may follow. */
     private void pickPrefill(
             List<StageSession> queue,
+            int firstRows,
             List<BatchSlice> slices,
-            List<StageSession> all,
-            int targetRows) {
-        int decoding = (int) all.stream().filter(StageSession::isPastPrompt).count();
-        boolean longContext = hasLongContext(queue.getFirst());
-        int pacedRows = pacer.maxRows(decoding, queue.size(), longContext);
-        if (uploadsWeights && pacedRows >= MIN_UPLOAD_ROWS) {
-            pacedRows = shape.maxRows();
-        } else if (longContext && pacedRows >= ATTENTION_ROWS) {
-            int left = queue.getFirst().remainingPromptRows();
-            pacedRows = left < 2 * ATTENTION_ROWS ? Math.max(pacedRows, left) : pacedRows;
-        }
-        int capacity = Math.min(policy.prefillRows(shape.maxRows(), rows.count()), pacedRows);
-        int enough = longContext ? Math.min(targetRows, ATTENTION_ROWS) : targetRows;
-        boolean longWaiting = !queue.stream().allMatch(BatchScheduler::isShort);
-        if (!longWaiting && ready.stream().noneMatch(s -> lacksCredit(s) && !isShort(s))) {
-            overtakingRows = 0;
-        }
-        int remaining = capacity;
+            List<StageSession> all) {
+        StageSession first = queue.getFirst();
+        boolean longWaiting =
+                ready.stream().anyMatch(session -> isPrefilling(session) && !isShort(session));
+        overtakingRows = longWaiting ? overtakingRows : 0;
+        int end =
+                Math.min(
+                        shape.maxRows(),
+                        rows.count()
+                                + (queue.size() == 1
+                                        ? firstRows
+                                        : Math.max(firstRows, sharedRows(queue, all))));
         for (StageSession session : queue) {
-            if (remaining <= 0
+            int chunk = session == first ? firstRows : nextRows(session, all);
+            if (rows.count() + chunk > end
                     || !rows.hasLogitRoom(STEP_ROWS)
-                    || capacity - remaining >= enough
-                    || hasLongContext(session) != longContext
-                    || rows.image() != null
+                    || hasLongContext(session) != hasLongContext(first)
                     || (session.isAtImage() && rows.count() > 0)) {
                 return;
             }
             int weight = isShort(session) ? 1 : -SHORT_ROWS_PER_LONG_ROW;
-            int maxRows = Math.min(remaining, session.downstreamState().creditRows());
-            BatchSlice slice = session.fill(rows, shape.width(), maxRows, uploadsWeights);
+            int maxRows = Math.min(chunk, session.downstreamState().creditRows());
+            BatchSlice slice =
+                    session.fill(
+                            rows,
+                            shape.width(),
+                            maxRows,
+                            uploadsWeights || session.chunkRows() > 0);
             if (longWaiting) {
-                overtakingRows = Math.max(0, overtakingRows + weight * slice.count());
+                overtakingRows =
+                        Math.clamp(
+                                (long) overtakingRows + weight * (long) slice.count(),
+                                0,
+                                2 * SHORT_PROMPT_ROWS);
             }
             slices.add(slice);
-            remaining -= slice.count();
             ready.remove(session);
+            if (!slice.wantToken()) {
+                return;
+            }
         }
     }
 
-    /** Returns the sessions with prompt rows; short ones first, unless it is the others' turn. */
-    private List<StageSession> prefillOrder() {
-        boolean shortFirst = overtakingRows < SHORT_PROMPT_ROWS;
-        return ready.stream()
-                .filter(session -> isPrefilling(session) && !isPaused(session))
-                .sorted(Comparator.comparing(session -> isShort(session) != shortFirst))
-                .toList();
+    /** Returns the most rows of several prompts in one batch. Chats always bear one tile. */
+    private int sharedRows(List<StageSession> prompts, List<StageSession> all) {
+        StageSession first = prompts.getFirst();
+        int queued = prompts.stream().mapToInt(StageSession::waitingRows).sum();
+        int alone = shape.isHead() ? sizer.batchRows(first, queued, 0) : sizer.times().maxRows();
+        double chatNanos = sizer.chatNanos(first, all);
+        return chatNanos == 0 || alone <= TILE_ROWS
+                ? alone
+                : Math.clamp(sizer.batchRows(first, queued, chatNanos), TILE_ROWS, alone);
     }
 
     private static boolean isShort(StageSession session) {
-        int maxRows = hasLongContext(session) ? ATTENTION_ROWS : SHORT_PROMPT_ROWS;
+        int maxRows = hasLongContext(session) ? TILE_ROWS : SHORT_PROMPT_ROWS;
         return !session.profile().background() && session.remainingPromptRows() <= maxRows;
     }
 
     private static boolean hasLongContext(StageSession session) {
         return session.held() >= SHORT_CONTEXT;
-    }
-
-    private static int maxRouteLength(List<StageSession> all) {
-        return all.stream().mapToInt(session -> session.ticket().stages().size()).max().orElse(1);
-    }
-
-    /** Returns the decode row limit of a head; other stages take all rows that arrive. */
-    private int decodeShare(int decoding, int stages) {
-        return shape.isHead()
-                ? widthTuner.choose(
-                        policy.decodeShare(decoding, stages), policy.wideShare(decoding, stages))
-                : Integer.MAX_VALUE;
-    }
-
-    /** Counts the head's generations that have finished prefill. */
-    private static int countDecoding(List<StageSession> all) {
-        int decoding = 0;
-        for (StageSession session : all) {
-            HeadGeneration generation = session.generation();
-            if (generation != null && generation.isDecoding()) {
-                decoding++;
-            }
-        }
-        return decoding;
     }
 }

@@ -42,6 +42,11 @@ public final class CreditWindow {
         }
     }
 
+    /** True once the receiver has named its window. */
+    public boolean hasCredit() {
+        return grantedBytes != Long.MAX_VALUE;
+    }
+
     void onSent(Frame frame) {
         if (frame.isDecode()) {
             clear(); // the head has a token, so every stage has computed the rows before it

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine.session;
 
+import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.stage.Links;
@@ -31,12 +32,9 @@ public final class Outbox {
         this.links = links;
     }
 
-    /**
-     * Encodes an F32 frame in the link's codec, so that the boundary log keeps the bits the peer
-     * receives.
-     */
-    public Frame encode(RouteStage to, Frame frame) {
-        return frame.encodedFor(links.codec(to));
+    /** Returns the codec of the link to a peer. */
+    public HiddenCodec codec(RouteStage to) {
+        return links.codec(to);
     }
 
     /** True while rows are on their way to a peer over a slow link. */

@@ -2,6 +2,7 @@ package coop.sahkar.worker.engine.session;
 
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.StageMessage.Token;
+import coop.sahkar.worker.stage.StageTimes;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -91,6 +92,7 @@ public final class StageMetrics {
     private volatile long busyUntilNanos;
 
     private volatile long excusedUntilNanos;
+    private volatile @Nullable StageTimes times;
 
     /** Decode batches of one interval. */
     private record Interval(long endNanos, long batches, long nanos) {}
@@ -119,6 +121,10 @@ public final class StageMetrics {
     /** How much more a row may cost now than it did at this position. */
     private double depthFactor(double cells) {
         return Math.max(1, (ATTENTION_CELLS + kvReserved.get()) / (ATTENTION_CELLS + cells));
+    }
+
+    public void setTimes(StageTimes measured) {
+        times = measured;
     }
 
     /** Records a batch that belongs to no session. */
@@ -276,7 +282,8 @@ public final class StageMetrics {
                 handoverFailures.get(),
                 drafts.get(),
                 draftsAccepted.get(),
-                preemptions.get());
+                preemptions.get(),
+                times);
     }
 
     private void recordDecode(long nowNanos, long nanos) {

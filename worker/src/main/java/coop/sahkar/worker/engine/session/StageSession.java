@@ -87,6 +87,7 @@ public final class StageSession {
     private int requestedFrom = FrameRules.NO_REQUEST;
     private long requestedAtNanos;
     private long lastActiveNanos;
+    private long lastRowsNanos;
 
     private final DownstreamState downstreamState;
 
@@ -110,6 +111,7 @@ public final class StageSession {
         this.cipher = cipherFor(open, vocabularySize);
         this.highWaterMark = retention().maxPositions();
         this.lastActiveNanos = nowNanos;
+        this.lastRowsNanos = nowNanos;
         this.downstreamState = new DownstreamState(isRenewedRoute());
     }
 
@@ -480,6 +482,26 @@ public final class StageSession {
         return image != null && !image.tile().causal() && end < image.end() ? 0 : end - held;
     }
 
+    /**
+     * Returns the rows that are left of the chunk that the head has planned, queued or not; 0 if
+     * there is no plan. Rows must be queued.
+     */
+    public int chunkRows() {
+        Frame next = waiting.first();
+        return next.chunkEnd() < next.endPosition()
+                ? 0
+                : Math.min(next.chunkEnd() - held, profile().rowsToBoundary(held));
+    }
+
+    /** When rows last arrived or were computed. */
+    public long lastRowsNanos() {
+        return lastRowsNanos;
+    }
+
+    public void markRowsComputed(long nowNanos) {
+        lastRowsNanos = nowNanos;
+    }
+
     /** True if the next row to compute belongs to an image. */
     public boolean isAtImage() {
         return profile().images().at(held) != null;
@@ -548,6 +570,7 @@ public final class StageSession {
         requestedFrom = FrameRules.NO_REQUEST;
         drafts = UnverifiedDrafts.NONE;
         waiting.add(frame, arrivedNanos);
+        lastRowsNanos = Math.max(lastRowsNanos, arrivedNanos);
         end = frame.endPosition();
         draftTree.restart();
         return true;
@@ -641,7 +664,8 @@ public final class StageSession {
                 draftCount,
                 from == 0 ? frame.acceptedDrafts() : new int[0],
                 arrived,
-                frame.computedMicros());
+                frame.computedMicros(),
+                frame.chunkEnd());
     }
 
     /** Adds the chunks that end before {@code maxEnd} and precede another; returns their end. */
@@ -660,6 +684,7 @@ public final class StageSession {
     /** A non-causal tile is taken whole, even if a replay has cut it into several frames. */
     private BatchSlice fillImage(ImageSpan image, BatchInput rows, int width, int maxRows) {
         long arrived = waiting.firstArrivedNanos();
+        int chunkEnd = waiting.first().chunkEnd();
         int limit =
                 image.tile().causal()
                         ? Math.min(
@@ -680,7 +705,16 @@ public final class StageSession {
             rows.setImageRows(generation.images().rows(image, held, limit));
         }
         return new BatchSlice(
-                this, 0, held, Arrays.copyOf(rows.token, limit), false, 0, new int[0], arrived, 0);
+                this,
+                0,
+                held,
+                Arrays.copyOf(rows.token, limit),
+                false,
+                0,
+                new int[0],
+                arrived,
+                0,
+                chunkEnd);
     }
 
     /** Records that the positions below {@code position} have been computed, here or elsewhere. */

@@ -1,5 +1,8 @@
 package coop.sahkar.worker.engine.session;
 
+import coop.sahkar.worker.stage.StageTimes;
+import org.jspecify.annotations.Nullable;
+
 /**
  * A snapshot of a stage's statistics, for reports.
  *
@@ -35,6 +38,7 @@ package coop.sahkar.worker.engine.session;
  * @param drafts draft tokens sent by this head
  * @param draftsAccepted draft tokens accepted; each saved one round trip
  * @param preemptions sessions that were paused because the KV cache was full
+ * @param times what batches cost; null before the first, and for an encoder
  */
 public record StageStats(
         int kvCells,
@@ -66,4 +70,5 @@ public record StageStats(
         long handoverFailures,
         long drafts,
         long draftsAccepted,
-        long preemptions) {}
+        long preemptions,
+        @Nullable StageTimes times) {}

@@ -89,7 +89,8 @@ public final class TokenCipher {
                 frame.hidden(),
                 frame.computedMicros(),
                 frame.drafts(),
-                map(frame.acceptedDrafts(), first - frame.acceptedDrafts().length, function));
+                map(frame.acceptedDrafts(), first - frame.acceptedDrafts().length, function),
+                frame.chunkEnd());
     }
 
     private static int[] map(int[] tokens, int firstPosition, IntBinaryOperator function) {

@@ -9,6 +9,7 @@ import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.FakeStage;
 import coop.sahkar.worker.stage.Routes;
+import coop.sahkar.worker.stage.StageTimes;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -35,41 +36,34 @@ class WeightUploadTest {
         return sink;
     }
 
-    /** Returns the batches of one prompt at the slowest stage, which has a GPU. */
-    private static List<Integer> batches(int stage, boolean uploads, int otherRows, int tokens) {
-        RingSimulation ring = new RingSimulation(1, EngineLimits.DEFAULT, BatchPolicy.DEFAULT);
-        ring.uploadsWeights = candidate -> uploads && candidate.equals(ROUTE.get(stage));
-        for (int index = 0; index < ROUTE.size(); index++) {
-            ring.batchRows = index == stage ? ModelFootprint.GPU_ROWS : otherRows;
-            ring.with(List.of(ROUTE.get(index)), 30_000, 8);
-        }
-        RecordingSink sink = start(ring, 1, tokens, 1);
-
-        List<Integer> batches = ring.settleWithSlowWorker(ROUTE.get(stage).workerId());
-
+    private static List<Integer> run(RingSimulation ring, int stage, int session, int tokens) {
+        List<Integer> batches = new ArrayList<>();
+        ring.setBatchMicros(
+                ROUTE.get(stage).workerId(),
+                rows -> {
+                    batches.add(rows);
+                    return 1_200_000 + 300L * rows;
+                });
+        RecordingSink sink = start(ring, session, tokens, 1);
+        ring.settle();
         assertThat(sink.tokens)
-                .containsExactly(FakeStage.completion(Routes.prompt(tokens, 1), SEED, 1)[0]);
+                .containsExactly(FakeStage.completion(Routes.prompt(tokens, session), SEED, 1)[0]);
         return batches;
     }
 
-    /** A head widens its window after the first merged batches, unless a tail splits them again. */
+    /** The other stages cut a chunk into small frames. */
     @ParameterizedTest
-    @CsvSource({
-        "0, 128, 2000, 0",
-        "1, 128, 500, 3",
-        "1, 128, 2000, 3",
-        "1, 512, 2000, 3",
-        "2, 128, 2000, 3",
-        "1, 128, 8000, 16",
-        "1, 512, 8000, 0",
-        "2, 128, 8000, 2",
-        "2, 512, 8000, 0"
-    })
-    void aPromptTakesFewMoreBatchesThanInLlamaServer(
-            int stage, int otherRows, int tokens, int extraBatches) {
-        int serverBatches = Math.ceilDiv(tokens, ModelFootprint.GPU_ROWS);
-        assertThat(batches(stage, true, otherRows, tokens))
-                .hasSizeLessThanOrEqualTo(serverBatches + extraBatches);
+    @CsvSource({"0, 500", "0, 8000", "1, 2000", "1, 8000", "2, 500", "2, 8000"})
+    void aPromptTakesNoMoreBatchesThanInLlamaServer(int stage, int tokens) {
+        RingSimulation ring = new RingSimulation(1, EngineLimits.DEFAULT, BatchPolicy.DEFAULT);
+        ring.uploadsWeights = ROUTE.get(stage)::equals;
+        for (int index = 0; index < ROUTE.size(); index++) {
+            ring.batchRows = index == stage ? StageTimes.MAX_ROWS : CPU_ROWS;
+            ring.with(List.of(ROUTE.get(index)), 30_000, 8);
+        }
+        assertThat(run(ring, stage, 1, 40)).containsExactly(40);
+
+        assertThat(run(ring, stage, 2, tokens)).hasSize(Math.ceilDiv(tokens, StageTimes.MAX_ROWS));
     }
 
     @Test
@@ -83,7 +77,7 @@ class WeightUploadTest {
                 ROUTE.getFirst().workerId(),
                 rows -> {
                     if (rows < MIN_UPLOAD_ROWS) {
-                        return 1_000;
+                        return 3_000L * rows;
                     }
                     uploads.add(rows);
                     return 100_000;
@@ -100,11 +94,6 @@ class WeightUploadTest {
             chat = start(ring, session, 8, 1_000);
         }
         assertThat(agent.tokens).hasSize(1);
-        assertThat(uploads).hasSizeBetween(1, 4);
-    }
-
-    @Test
-    void otherStagesKeepChunksApartToFillThePipeline() {
-        assertThat(batches(1, false, CPU_ROWS, 2000)).hasSizeGreaterThan(30);
+        assertThat(uploads).hasSizeBetween(1, 5);
     }
 }

@@ -59,6 +59,7 @@ class DownstreamStateTest {
                 ByteBuffer.allocate(16),
                 0,
                 0,
-                new int[0]);
+                new int[0],
+                0);
     }
 }

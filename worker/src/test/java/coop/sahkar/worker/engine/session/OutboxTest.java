@@ -44,7 +44,7 @@ class OutboxTest {
 
     @Test
     void aFrameIsLoggedInTheCodecOfItsLink() {
-        Frame encoded = outbox(HiddenCodec.F16).encode(NEXT, frame());
+        Frame encoded = frame().encodedFor(outbox(HiddenCodec.F16).codec(NEXT));
         assertThat(encoded.codec()).isEqualTo(HiddenCodec.F16);
         ByteBuffer bytes = encoded.hidden().duplicate().order(ByteOrder.LITTLE_ENDIAN);
         assertThat(bytes.getShort()).isEqualTo(Float.floatToFloat16(THIRD));
@@ -58,12 +58,12 @@ class OutboxTest {
     @Test
     void anF32LinkLeavesTheFrameUnchanged() {
         Frame exact = frame();
-        assertThat(outbox(HiddenCodec.F32).encode(NEXT, exact)).isSameAs(exact);
+        assertThat(exact.encodedFor(outbox(HiddenCodec.F32).codec(NEXT))).isSameAs(exact);
     }
 
     @Test
     void aFrameOutsideF16IsLoggedAndSentAsF32() {
         Frame large = frame(98_407);
-        assertThat(outbox(HiddenCodec.F16).encode(NEXT, large)).isSameAs(large);
+        assertThat(large.encodedFor(outbox(HiddenCodec.F16).codec(NEXT))).isSameAs(large);
     }
 }

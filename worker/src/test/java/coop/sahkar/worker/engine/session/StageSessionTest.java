@@ -81,7 +81,9 @@ class StageSessionTest {
         }
         stage.compute(rows);
         session.onComputed(slice);
-        log.append(slice.toFrame(stage.hiddenStates(), FakeStage.WIDTH, 0));
+        log.append(
+                slice.toFrames(stage.hiddenStates(), FakeStage.WIDTH, HiddenCodec.F32, 0)
+                        .getFirst());
         return Arrays.copyOf(rows.token, rows.count());
     }
 

@@ -725,7 +725,6 @@ class TurnsFuzzTest {
                         .retryAfterMillis(1)
                         .closeTimeoutMillis(1)
                         .build();
-        return new RingSimulation(seed, limits, new BatchPolicy(8, 4, 2, 4, 3))
-                .logs(logBytes, 0, 160);
+        return new RingSimulation(seed, limits, new BatchPolicy(8, 3)).logs(logBytes, 0, 160);
     }
 }

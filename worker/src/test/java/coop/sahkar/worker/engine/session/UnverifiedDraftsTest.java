@@ -22,7 +22,7 @@ class UnverifiedDraftsTest {
     private final List<RouteStage> route = Routes.even(3);
 
     private RingSimulation generate(int maxDrafts, int session) {
-        BatchPolicy policy = new BatchPolicy(8, 4, 2, 4, maxDrafts);
+        BatchPolicy policy = new BatchPolicy(8, maxDrafts);
         RingSimulation ring =
                 new RingSimulation(5, EngineLimits.DEFAULT, policy).with(route, 2000, 10);
         int[] prompt = Routes.prompt(20, session);

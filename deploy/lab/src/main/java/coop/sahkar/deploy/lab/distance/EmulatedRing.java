@@ -10,7 +10,6 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.SteppedEngine;
@@ -32,14 +31,16 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.IntConsumer;
 
 /**
  * The production engines of one route on a virtual clock, with the batch times of a GPU and links
  * that have a delay and a rate. TCP is not emulated: nothing is lost and nothing starts slowly.
  */
 public final class EmulatedRing {
-    private static final int KV_CELLS = 16_384;
+    private static final int KV_CELLS = 1 << 20;
 
     /** The envelope of one message, from protobuf to IP. */
     private static final int MESSAGE_BYTES = 120;
@@ -60,8 +61,27 @@ public final class EmulatedRing {
      * What is emulated.
      *
      * @param width of the real model's hidden states
+     * @param slowStage the index of the stage that is {@link #SLOWDOWN} times slower; -1 for none
      */
-    public record Setup(int stages, int width, LinkConditions link, Costs costs) {}
+    public record Setup(int stages, int width, LinkConditions link, Costs costs, int slowStage) {
+        static final int SLOWDOWN = 5;
+
+        /** A ring of equal stages. */
+        public Setup(int stages, int width, LinkConditions link, Costs costs) {
+            this(stages, width, link, costs, -1);
+        }
+
+        double batchMillis(int stage, double rows) {
+            return (stage == slowStage ? SLOWDOWN : 1)
+                    * (costs.batchMillis + rows * costs.rowMillis);
+        }
+
+        HiddenCodec codec() {
+            return LinkEstimate.isSlowBetweenHomes(link.nanosPerByte())
+                    ? HiddenCodec.Q8
+                    : HiddenCodec.F16;
+        }
+    }
 
     /** What the workers support. */
     enum Mode {
@@ -85,6 +105,7 @@ public final class EmulatedRing {
     private final ReplayDrafter drafter;
     private int sessions;
     private long decodeBytes;
+    private long deliveredTokens;
 
     EmulatedRing(Setup setup, Mode mode, List<RecordedText> texts) {
         this.setup = setup;
@@ -121,12 +142,24 @@ public final class EmulatedRing {
             results.add(new ArrayList<>());
             start(client * texts.size() / clients, results.getLast());
         }
-        while (results.stream().anyMatch(ends -> ends.size() < texts.size())) {
+        runUntil(() -> results.stream().allMatch(ends -> ends.size() == texts.size()));
+        return results;
+    }
+
+    /** Runs the ring until a condition holds, and returns the seconds that took. */
+    double runUntil(BooleanSupplier done) {
+        long startNanos = clock.now();
+        while (!done.getAsBoolean()) {
             if (!clock.step(MAX_NANOS)) {
                 throw new BenchException("The emulated ring has stalled.");
             }
         }
-        return results;
+        return (clock.now() - startNanos) / 1e9;
+    }
+
+    /** The tokens that all generations have delivered. */
+    long tokens() {
+        return deliveredTokens;
     }
 
     /** The bytes on all links, except those of prompts. */
@@ -135,6 +168,18 @@ public final class EmulatedRing {
     }
 
     private void start(int index, List<GenerationEnd> results) {
+        generate(
+                index,
+                end -> {
+                    results.add(end);
+                    if (results.size() < texts.size()) {
+                        clock.after(0, () -> start((index + 1) % texts.size(), results));
+                    }
+                });
+    }
+
+    /** Starts to generate one of the texts. */
+    void generate(int index, Consumer<GenerationEnd> onEnd) {
         RecordedText text = texts.get(index);
         SessionId session = new SessionId(0, ++sessions);
         Ticket ticket =
@@ -159,13 +204,7 @@ public final class EmulatedRing {
                                 head.wakeUp(0);
                             }));
         }
-        GenerationSink sink =
-                new EndSink(end -> {
-                    results.add(end);
-                    if (results.size() < texts.size()) {
-                        clock.after(0, () -> start((index + 1) % texts.size(), results));
-                    }
-                });
+
         head.engine.start(
                 new GenerationStart(
                         new SealedTicket(ticket, new byte[0], new byte[0], ""),
@@ -175,7 +214,7 @@ public final class EmulatedRing {
                         0,
                         text.completionLength(),
                         new TextAssembler(ReplayStage.VOCABULARY, List.of(), 0),
-                        sink,
+                        new EndSink(count -> deliveredTokens += count, onEnd),
                         1,
                         0,
                         drafts,
@@ -184,12 +223,15 @@ public final class EmulatedRing {
         head.wakeUp(0);
     }
 
-    private record EndSink(Consumer<GenerationEnd> listener) implements GenerationSink {
+    private record EndSink(IntConsumer onTokens, Consumer<GenerationEnd> listener)
+            implements GenerationSink {
         @Override
         public void onPrefill(int positions) {}
 
         @Override
-        public void onDelta(int position, int[] tokens, String text) {}
+        public void onDelta(int position, int[] tokens, String text) {
+            onTokens.accept(tokens.length);
+        }
 
         @Override
         public void onFinished(GenerationEnd end) {
@@ -227,7 +269,7 @@ public final class EmulatedRing {
                             this,
                             EngineLimits.DEFAULT,
                             LogStorage.inMemory(LogStorage.MEMORY_BYTES),
-                            BatchPolicy.DEFAULT.forStage(ModelFootprint.GPU_ROWS),
+                            BatchPolicy.DEFAULT,
                             RouteProvider.NONE,
                             this::now);
         }
@@ -257,7 +299,7 @@ public final class EmulatedRing {
                 long nanos =
                         rows == 0
                                 ? 0
-                                : nanos(setup.costs.batchMillis + rows * setup.costs.rowMillis);
+                                : nanos(setup.batchMillis(stage.shape().span().first(), rows));
                 computing = true;
                 wakeUpNanos = Long.MAX_VALUE;
                 clock.after(
@@ -274,7 +316,7 @@ public final class EmulatedRing {
 
         @Override
         public void send(RouteStage to, StageMessage message) {
-            if (mode != Mode.PIPELINED && message instanceof StageMessage.CostSurvey) {
+            if (mode == Mode.ONE_FRAME && message instanceof StageMessage.CostSurvey) {
                 return;
             }
             long bytes = MESSAGE_BYTES + payloadBytes(message);
@@ -316,10 +358,12 @@ public final class EmulatedRing {
 
         @Override
         public HiddenCodec codec(RouteStage to) {
-            return mode == Mode.PIPELINED
-                            && LinkEstimate.isSlowBetweenHomes(setup.link.nanosPerByte())
-                    ? HiddenCodec.Q8
-                    : HiddenCodec.F16;
+            return mode == Mode.PIPELINED ? setup.codec() : HiddenCodec.F16;
+        }
+
+        @Override
+        public long delayNanos(RouteStage to) {
+            return setup.link.delayNanos();
         }
 
         @Override

@@ -1,0 +1,101 @@
+package coop.sahkar.worker.engine.batch;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.worker.stage.HopCost;
+import coop.sahkar.worker.stage.StageTimes;
+import coop.sahkar.worker.stage.StageTimes.Terms;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Random;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class ChunkPlannerTest {
+    private static final long MILLIS = 1_000_000;
+
+    /** A third of SmolLM2-135M on one core. */
+    private static final StageTimes CPU =
+            new StageTimes(new Terms(3e6, 1.2e6, 3_000), new Terms(3e6, 1.1e6, 600), 64, 192, true);
+
+    private static RouteTimes route(StageTimes times, int stages, int creditRows, int depth) {
+        return new RouteTimes(
+                Collections.nCopies(stages, new HopCost(times, 0, 0, creditRows, false)), depth);
+    }
+
+    private static List<Integer> chunks(RouteTimes route, int rows, double chatNanos) {
+        List<Integer> chunks = new ArrayList<>();
+        for (int left = rows; left > 0; left -= chunks.getLast()) {
+            chunks.add(
+                    new ChunkPlanner(
+                                    route,
+                                    left,
+                                    0,
+                                    chunks.isEmpty() ? 0 : chunks.getLast(),
+                                    chatNanos)
+                            .nextRows());
+            assertThat(chunks.getLast()).isBetween(1, Math.min(left, route.maxChunkRows()));
+        }
+        return chunks;
+    }
+
+    @Test
+    void aShortPromptIsDividedAmongCpus() {
+        assertThat(chunks(route(CPU, 3, 512, 30), 60, 0)).hasSizeGreaterThan(2);
+    }
+
+    @Test
+    void aLongContextOnCpusGetsWholeTilesEvenBesideAChat() {
+        for (int rows = 256; rows < 700; rows++) {
+            List<Integer> chunks =
+                    chunks(route(CPU, 3, 512, 5_000), rows, rows % 2 * 13.0 * MILLIS);
+
+            assertThat(chunks.stream().filter(chunk -> chunk < 64).mapToInt(chunk -> chunk).sum())
+                    .as("%s", chunks)
+                    .isLessThan(64);
+        }
+    }
+
+    @Test
+    void aSmallModelUsesTheSameKernelsWhateverItHasMeasured() {
+        Random random = new Random(1);
+        for (int rows = 1; rows < 600; rows++) {
+            Terms terms = new Terms(random.nextDouble(1e6), random.nextDouble(5e4), 0);
+            int smallest = Math.min(rows, 64);
+
+            assertThat(
+                            chunks(
+                                    route(new StageTimes(terms, terms, 64, 128, true), 3, 512, 0),
+                                    rows,
+                                    0))
+                    .allMatch(chunk -> chunk >= smallest);
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"4096, 2", "1000, 8", "40, 200", "1, 8000"})
+    void uploadsMakeChunksAsWideAsTheQueuesAllow(int creditRows, int count) {
+        StageTimes experts =
+                new StageTimes(new Terms(1e7, 3e7, 0), new Terms(1.2e9, 3e5, 0), 32, 4096, true);
+
+        assertThat(chunks(route(experts, 2, creditRows, 0), 8_000, 0)).hasSize(count);
+    }
+
+    @Test
+    void aPauseFollowsABurstAndOutlastsTheGapBetweenTwoTurnsOfAChat() {
+        PrefillPacer pacer = new PrefillPacer();
+        PrefillPacer.Cycle cycle =
+                PrefillPacer.Cycle.of(route(CPU, 3, 512, 5_000), 64, 13.0 * MILLIS);
+        for (int chunk = 0; chunk < 3; chunk++) {
+            assertThat(pacer.isPaused(0)).isFalse();
+            pacer.onChunk(cycle, 0, 0);
+        }
+
+        pacer.onNoneDecoding(700 * MILLIS);
+        assertThat(pacer.isPaused(1_000 * MILLIS)).isTrue();
+        pacer.onNoneDecoding(1_000 * MILLIS);
+        assertThat(pacer.isPaused(1_000 * MILLIS)).isFalse();
+    }
+}
