@@ -11,7 +11,7 @@ rem Older Javas refuse this option.
 if errorlevel 1 goto without_java
 
 set "memory=-Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32"
-if "%~1"=="worker" set "memory=-Xms32m -Xmx128m -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k -XX:Tier4InvocationThreshold=50000 -XX:Tier4MinInvocationThreshold=6000 -XX:Tier4CompileThreshold=150000 -XX:Tier4BackEdgeThreshold=400000"
+if "%~1"=="worker" set "memory=-Xms32m -Xmx2g -Dsahkar.heap.soft=96 -XX:MetaspaceSize=96m -XX:SweeperThreshold=80 -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier4InvocationThreshold=50000 -XX:Tier4MinInvocationThreshold=6000 -XX:Tier4CompileThreshold=150000 -XX:Tier4BackEdgeThreshold=400000"
 rem Direct links share one port between several sockets.
 if "%~1"=="worker" set "memory=%memory% -Dsun.net.useExclusiveBind=false"
 rem Java loads DLLs only from paths in the ANSI code page, and the user's temporary folder may not be one.

@@ -1,5 +1,5 @@
 // A stand-in GPU: a ggml backend that reserves address space, computes nothing, and counts what llama.cpp asks of it.
-// Tensors read back as zeros, unless a fault says otherwise.
+// Tensors read back as zeros, unless they choose experts or a fault says otherwise.
 // StandInGpu.java compiles it and reads the counters.
 //
 //   -DBACKEND='"CUDA"'  the backend's name; "MTL" selects Metal's scratch memory rule, any other name CUDA's
@@ -55,6 +55,11 @@ static void buffer_get(ggml_backend_buffer_t buffer, const struct ggml_tensor *t
     memset(data, stand_in.fault == NAN_IN_LAYERS && strncmp(tensor->name, "l_out", 5) == 0 ? 0xff : 0, size);
     for (size_t i = 0; stand_in.fault == WRONG_VALUES && tensor->type == GGML_TYPE_F32 && i < size / sizeof(float); i++) {
         ((float *)data)[i] = (float)rand() / RAND_MAX;
+    }
+    // The rows of a batch take turns among all experts, as the first columns of their ranking.
+    const struct ggml_tensor *ranking = tensor->view_src;
+    for (size_t i = 0; ranking && ranking->op == GGML_OP_ARGSORT && i < size / sizeof(int32_t); i++) {
+        ((int32_t *)data)[i] = (i / ranking->ne[0] + i) % ranking->ne[0];
     }
     stand_in.bytes_to_host += size;
     stand_in.copies++;

@@ -154,6 +154,57 @@ final class StandInChecks {
         }
     }
 
+    void aPromptUploadsExpertsNoMoreOftenThanInLlamaServer() throws Exception {
+        int tokens = 8_000;
+        long hostBytes = 16_384 * MIB;
+        for (List<Span> spans :
+                List.of(List.of(GPT_OSS_20B.whole()), List.of(new Span(0, 12), new Span(12, 24)))) {
+            List<Loaded> shards = new ArrayList<>();
+            int expertLayers = 0;
+            long planned = 0;
+            for (Span span : spans) {
+                StandInWorker worker = worker(hostBytes, 6_144 * MIB / spans.size());
+                shards.add(worker.load(shard(GPT_OSS_20B, span), POSITIONS / 2, KvType.F16));
+                expertLayers += worker.hostExpertLayers();
+                planned += worker.plannedBytes();
+                System.out.println(worker.messages.getLast());
+            }
+            StandInRing ring =
+                    new StandInRing(
+                            gpu,
+                            shards.stream().map(each -> each.shard.stage()).toList(),
+                            hostBytes);
+            ring.prefill(200);
+            long before = gpu.get(Field.BYTES_FROM_HOST);
+            ring.prefill(tokens);
+            long ours = gpu.get(Field.BYTES_FROM_HOST) - before;
+            long server =
+                    gpu.serverUploads(
+                            GPT_OSS_20B.writeWithoutTokenizer(gpu.release()),
+                            POSITIONS / 2,
+                            expertLayers,
+                            tokens);
+            System.out.printf(
+                    "%d stages upload %d MiB for %d tokens, and llama-server %d MiB%n",
+                    spans.size(), ours / MIB, tokens, server / MIB);
+            softly.assertThat((double) ours / server)
+                    .as("%s", shards.stream().map(each -> each.stage.shape()).toList())
+                    .isBetween(0.8, 1.1);
+            softly.assertThat(gpu.get(Field.PEAK)).isLessThanOrEqualTo(planned);
+            shards.forEach(Loaded::close);
+        }
+    }
+
+    void aCacheForExpertsTakesTheMemoryThatIsLeft() throws Exception {
+        StandInWorker worker = worker(PLENTY, 2_048 * MIB);
+        Shard shard = shard(GPT_OSS_120B, new Span(12, 16));
+        try (Loaded loaded = worker.load(shard, 8192, KvType.F16)) {
+            softly.assertThat(worker.messages.getLast()).contains("a GPU cache of");
+            assertWithinPlan(worker, shard, loaded);
+            softly.assertThat(gpu.get(Field.PEAK)).isGreaterThan(1_900 * MIB);
+        }
+    }
+
     void aTailWithAnMtpBlockStaysWithinItsPlan() throws Exception {
         Path model = gpu.release().resolve("mtp.gguf");
         RandomModel.small(Architecture.QWEN35, TensorType.F16, 1)

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
+import coop.sahkar.worker.llama.WeightPlacement;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -14,6 +15,8 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -108,6 +111,28 @@ record StandInGpu(Path release, Backend backend) {
 
     /** The GPU memory, beyond the weights, of a context with llama-server's defaults. */
     long serverBytes(Path model, int kvCells) throws IOException, InterruptedException {
+        return runServer(model, kvCells);
+    }
+
+    /**
+     * What such a context uploads for a prompt, with batches of 4,096 rows and the experts of its
+     * first layers in RAM.
+     */
+    long serverUploads(Path model, int kvCells, int expertLayers, int tokens)
+            throws IOException, InterruptedException {
+        String layers =
+                IntStream.range(0, expertLayers)
+                        .mapToObj(String::valueOf)
+                        .collect(Collectors.joining("|"));
+        return runServer(
+                model,
+                kvCells,
+                "blk\\.(" + layers + ")\\." + WeightPlacement.EXPERT_TENSOR,
+                "" + tokens);
+    }
+
+    private long runServer(Path model, int kvCells, String... arguments)
+            throws IOException, InterruptedException {
         Path program = release.resolve("server_context");
         if (!Files.exists(program)) {
             compile("server_context.c", program, "-lllama", "-lggml", "-lggml-base");
@@ -115,6 +140,7 @@ record StandInGpu(Path release, Backend backend) {
         ProcessBuilder process =
                 new ProcessBuilder(
                         program.toString(), plugin().toString(), model.toString(), "" + kvCells);
+        process.command().addAll(List.of(arguments));
         // A worker on Metal sets this.
         process.environment().remove("LLAMA_KV_ROWS_DISABLE");
         // ggml looks for its CPU backend in the working directory.

@@ -49,6 +49,14 @@ class StandInGpuIT {
     }
 
     @Test
+    void expertsInRam() throws Exception {
+        run(
+                Backend.CUDA,
+                "aPromptUploadsExpertsNoMoreOftenThanInLlamaServer",
+                "aCacheForExpertsTakesTheMemoryThatIsLeft");
+    }
+
+    @Test
     void tightMemoryAndFailures() throws Exception {
         run(
                 Backend.CUDA,

@@ -55,6 +55,12 @@ final class StandInWorker implements WorkerListener {
         return Long.parseLong(messages.getLast().replaceFirst(".* (\\d+) MiB planned", "$1")) << 20;
     }
 
+    /** The layers whose experts the last plan leaves in RAM. */
+    int hostExpertLayers() {
+        return Integer.parseInt(
+                messages.getLast().replaceFirst(".*the experts of (\\d+) .*", "$1"));
+    }
+
     Loaded load(Shard shard, int kvCells, KvType kvType) throws StageException {
         gpu.set(Field.PEAK, gpu.get(Field.ALLOCATED));
         StageOptions options =
@@ -70,7 +76,7 @@ final class StandInWorker implements WorkerListener {
     /** A loaded shard that computes one session. */
     static final class Loaded implements AutoCloseable {
         final Stage stage;
-        private final StageLoader.Loaded shard;
+        final StageLoader.Loaded shard;
         private final Arena arena = Arena.ofConfined();
         private final BatchInput rows;
         private int length;

@@ -382,6 +382,29 @@ public record ModelFootprint(
     }
 
     /**
+     * The buffers that one more prompt row takes in llama.cpp v0.9 or later, whose attention masks
+     * are F16.
+     *
+     * @param masks 2 if some layers have a sliding window, otherwise 1
+     */
+    public long promptRowBytes(int kvCells, int masks) {
+        long activations =
+                Math.max(
+                        profile.activationsPerRow(), ShardBuffers.WIDTHS_PER_ROW * buffers.width());
+        return (activations + (long) kvCells * profile.indexerFloats()) * Float.BYTES
+                + (long) masks * kvCells * Short.BYTES;
+    }
+
+    /**
+     * How many such rows fit in the buffers that every stage is planned for; at most {@link
+     * #GPU_ROWS}.
+     */
+    public int promptRowsWithinPlan(int kvCells, int masks) {
+        long planned = promptRowBytes(kvCells, MASK_FLOATS * Float.BYTES / Short.BYTES);
+        return (int) Math.min(GPU_ROWS, batchRows() * planned / promptRowBytes(kvCells, masks));
+    }
+
+    /**
      * What stays in host memory even with a GPU: the tokenizer, the projector, a placeholder
      * matrix, and the copy of a batch's logits. llama.cpp makes that copy in the head of a hybrid
      * model too.

@@ -75,6 +75,7 @@ import coop.sahkar.worker.relay.RelayClient;
 import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.ring.Ring;
 import coop.sahkar.worker.ring.RingOptions;
+import coop.sahkar.worker.stage.HeapBudget;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageLostException;
 import io.grpc.BindableService;
@@ -192,6 +193,7 @@ public final class WorkerNode implements AutoCloseable {
             Time time,
             List<AutoCloseable> opened)
             throws WorkerException {
+        SoftHeapLimit.install();
         JitWarmUp.startOnce();
         try {
             return new WorkerNode(options, workerId, cache, listener, new PoolTime(time), opened);
@@ -392,7 +394,9 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     private RingOptions ringOptions(String workerId) {
-        RingOptions.Builder ring = RingOptions.builder(workerId);
+        RingOptions.Builder ring =
+                RingOptions.builder(workerId)
+                        .maxQueuedBytes(HeapBudget.of(options.memoryBytes()).outboundBytes());
         return (options.codecs().isEmpty() ? ring : ring.codecs(options.codecs())).build();
     }
 

@@ -324,6 +324,12 @@ public final class LlamaLibrary {
         return abi.omitsOutputHead();
     }
 
+    /** True if it can keep the most used of the experts in RAM on a GPU. */
+    public boolean hasExpertCache() {
+        return abi instanceof AbiVersioned
+                && LlamaVersion.parse(release()).compareTo(ParameterLayout.V1.first()) >= 0;
+    }
+
     /** The maximum number of sequences per stage. */
     public int maxSequences() {
         return abi.maxSequences();

@@ -5,7 +5,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.stage.StageException;
+import coop.sahkar.worker.stage.StageTimes;
 import java.io.IOException;
 import java.io.InputStream;
 import java.lang.foreign.Arena;
@@ -300,6 +302,21 @@ public final class LlamaModel implements AutoCloseable {
     public LlamaStage openStage(Span span, int blockCount, StageOptions options)
             throws StageException {
         return LlamaStage.open(this, span, blockCount, options);
+    }
+
+    /** Returns the rows per batch that the memory planned for this shard on a CPU has room for. */
+    public int cpuRows(ModelFootprint footprint, int kvCells) {
+        // The other kinds have further buffers for each row.
+        if (!library.isAtLeast(LlamaRelease.V0_9)
+                || isHybrid()
+                || hasMtp()
+                || needsSeparateCaches()) {
+            return footprint.batchRows();
+        }
+        int masks = slidingWindow() == SlidingWindow.NONE ? 1 : 2;
+        return footprint.promptRowsWithinPlan(kvCells, masks)
+                / StageTimes.TILE_ROWS
+                * StageTimes.TILE_ROWS;
     }
 
     /** Opens the stage of a file that holds a whole model. */

@@ -191,7 +191,8 @@ public final class LlamaStage implements Stage {
                 options.kvCells(),
                 Math.min(options.maxSequences(), sequences),
                 Math.min(options.maxRows(), rows),
-                options.kvType());
+                options.kvType(),
+                options.expertCacheBytes());
     }
 
     private static int contextSequences(LlamaModel model, StageOptions options) {

@@ -9,8 +9,15 @@ package coop.sahkar.worker.llama;
  * @param maxSequences maximum sequences in the KV cache
  * @param maxRows maximum rows per batch
  * @param kvType the element type of the KV cache
+ * @param expertCacheBytes GPU memory for the most used of the experts in RAM; 0 for none
  */
-public record StageOptions(int threads, int kvCells, int maxSequences, int maxRows, KvType kvType) {
+public record StageOptions(
+        int threads,
+        int kvCells,
+        int maxSequences,
+        int maxRows,
+        KvType kvType,
+        long expertCacheBytes) {
     private static final int MAX_THREADS = 512;
 
     /** The element type of keys and values. */
@@ -37,9 +44,20 @@ public record StageOptions(int threads, int kvCells, int maxSequences, int maxRo
         require(maxRows >= 1 && maxRows <= kvCells, "maxRows (at most kvCells)", maxRows);
     }
 
+    /** The options of a stage without a cache for experts. */
+    public StageOptions(int threads, int kvCells, int maxSequences, int maxRows, KvType kvType) {
+        this(threads, kvCells, maxSequences, maxRows, kvType, 0);
+    }
+
     /** Returns a copy with batches of up to this many rows, but no more than the KV cache holds. */
     public StageOptions withMaxRows(int rows) {
-        return new StageOptions(threads, kvCells, maxSequences, Math.min(rows, kvCells), kvType);
+        return new StageOptions(
+                threads, kvCells, maxSequences, Math.min(rows, kvCells), kvType, expertCacheBytes);
+    }
+
+    /** Returns a copy with a cache for experts, which needs {@link LlamaLibrary#hasExpertCache}. */
+    public StageOptions withExpertCache(long bytes) {
+        return new StageOptions(threads, kvCells, maxSequences, maxRows, kvType, bytes);
     }
 
     private static void require(boolean condition, String name, int value) {

@@ -30,6 +30,16 @@ record Struct(StructLayout layout, MemorySegment memory) {
         return this;
     }
 
+    Struct setLong(String field, long value) {
+        memory.set(ValueLayout.JAVA_LONG, offset(field), value);
+        return this;
+    }
+
+    Struct setFloat(String field, float value) {
+        memory.set(ValueLayout.JAVA_FLOAT, offset(field), value);
+        return this;
+    }
+
     Struct set(String field, boolean value) {
         memory.set(ValueLayout.JAVA_BOOLEAN, offset(field), value);
         return this;

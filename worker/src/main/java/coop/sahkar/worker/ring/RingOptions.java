@@ -127,7 +127,7 @@ public record RingOptions(
         private int keepAliveMillis = 10_000;
         private int keepAliveTimeoutMillis = 5_000;
         private int maxQueuedMessages = 4_096;
-        private long maxQueuedBytes = HeapBudget.ofThisJvm().outboundBytes();
+        private long maxQueuedBytes = HeapBudget.of(Long.MAX_VALUE).outboundBytes();
         private int maxLinks = 1_024;
         private int maxSessions = 4_096;
         private long sessionIdleMillis = 30 * 60_000L;

@@ -5,11 +5,14 @@ package coop.sahkar.worker.stage;
  * for one stage or link. The rest of the heap is for the batch in progress, for messages that are
  * being encoded or parsed, and for the worker itself.
  *
- * @param heapBytes the maximum heap size
+ * @param heapBytes the part of the heap that the worker plans with
  */
 public record HeapBudget(long heapBytes) {
-    /** The budget with the heap that the launcher gives a worker. */
+    /** The budget of a worker that lends little. */
     public static final HeapBudget DEFAULT = new HeapBudget(128L << 20);
+
+    /** A worker that lends more has one part in this many, for the queues of wide batches. */
+    private static final int LENT_DIVISOR = 16;
 
     public HeapBudget {
         if (heapBytes < 1) {
@@ -17,8 +20,12 @@ public record HeapBudget(long heapBytes) {
         }
     }
 
-    public static HeapBudget ofThisJvm() {
-        return new HeapBudget(Runtime.getRuntime().maxMemory());
+    /** Returns the budget of a worker in this JVM that lends this much host memory. */
+    public static HeapBudget of(long lentBytes) {
+        return new HeapBudget(
+                Math.min(
+                        Runtime.getRuntime().maxMemory(),
+                        Math.max(DEFAULT.heapBytes, lentBytes / LENT_DIVISOR)));
     }
 
     /** For received rows, in the mailboxes and frame queues of all stages. */

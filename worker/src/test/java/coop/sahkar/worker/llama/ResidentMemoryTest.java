@@ -163,6 +163,18 @@ class ResidentMemoryTest {
         return largest;
     }
 
+    private static int cpuRows(Path shard, ModelFootprint footprint) throws StageException {
+        try (LlamaModel model =
+                LlamaModel.load(
+                        TestModels.preferred(),
+                        shard,
+                        WeightPlacement.CPU,
+                        true,
+                        LlamaModel.Weights.NONE)) {
+            return model.cpuRows(footprint, KV_CELLS);
+        }
+    }
+
     private static long measure(Path shard, Span span, ModelFootprint model, KvMode mode)
             throws Exception {
         String output =
@@ -174,7 +186,8 @@ class ResidentMemoryTest {
                         span.end(),
                         model.blockCount(),
                         model.maxSequences(KV_CELLS),
-                        mode);
+                        mode,
+                        cpuRows(shard, model));
         Matcher result = RESULT.matcher(output);
         assertThat(result.find()).as(output).isTrue();
         return Long.parseLong(result.group(1));
@@ -202,7 +215,7 @@ class ResidentMemoryTest {
                             2,
                             KV_CELLS,
                             Integer.parseInt(args[4]),
-                            ShardBuffers.MAX_ROWS,
+                            Integer.parseInt(args[6]),
                             KvMode.valueOf(args[5]) == KvMode.Q8
                                     ? StageOptions.KvType.Q8_0
                                     : StageOptions.KvType.F16);
@@ -215,7 +228,7 @@ class ResidentMemoryTest {
             System.out.println("resident " + (peakBytes() - before));
         }
 
-        /** Computes the largest batch, with logits for every row. */
+        /** Computes the largest batch, with logits for as many rows as may have them. */
         private static void run(
                 LlamaLibrary library, Path file, Span span, int layers, StageOptions options)
                 throws StageException {
@@ -228,7 +241,11 @@ class ResidentMemoryTest {
                     rows.hidden.setAtIndex(ValueLayout.JAVA_FLOAT, i, random.nextFloat() - 0.5f);
                 }
                 for (int position = 0; position < options.maxRows(); position++) {
-                    rows.add(TestModels.token(position), position, 0, true);
+                    rows.add(
+                            TestModels.token(position),
+                            position,
+                            0,
+                            position >= options.maxRows() - BatchInput.MAX_LOGIT_ROWS);
                 }
                 rows.requestMtp();
                 stage.compute(rows);

@@ -4,6 +4,7 @@ import static coop.sahkar.worker.agent.host.GpuDetector.dedicated;
 import static coop.sahkar.worker.agent.host.GpuDetector.names;
 
 import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
@@ -142,7 +143,7 @@ public final class GpuAllocator {
         List<Gpu> gpus = isUsable() && maxBytes > 0 ? detector.chosenCards() : List.of();
         GpuPlan.Shard shard = describe(request, !gpus.isEmpty());
         long allowed = Math.min(maxBytes, maxGpuBytes - reservedGpuBytes);
-        GpuPlan plan = gpus.isEmpty() ? shard.onCpu() : plan(shard, gpus, allowed, request.meter());
+        GpuPlan plan = gpus.isEmpty() ? shard.onCpu() : plan(shard, gpus, allowed, request);
         long freeHostBytes = hostBytes - reservedHostBytes;
         // Otherwise all lent memory is one budget, which the shard host has checked.
         if (lentBytes > 0 && plan.hostBytes() > freeHostBytes + hostBytes / TOLERANCE_DIVISOR) {
@@ -187,7 +188,9 @@ public final class GpuAllocator {
         }
     }
 
-    private GpuPlan plan(GpuPlan.Shard shard, List<Gpu> gpus, long allowed, GpuPlan.Meter meter) {
+    private GpuPlan plan(GpuPlan.Shard shard, List<Gpu> gpus, long allowed, Request request)
+            throws StageException {
+        GpuPlan.Meter meter = request.meter();
         Span span = shard.span();
         List<Gpu> used =
                 gpuUse.explicit() && (!gpuUse.cards().isEmpty() || dedicated(gpus).isEmpty())
@@ -218,6 +221,9 @@ public final class GpuAllocator {
             }
         }
         int expertLayers = plan.weights().hostExpertLayers();
+        if (expertLayers > 0 && library.hasExpertCache() && !hasUnifiedMemory(used)) {
+            plan = shard.withExpertCache(plan, budgets, usedExpertShare(request.file()));
+        }
         notices.accept(
                 "%s: %s available, offloading %d layers of span %s%s%s; %d MiB planned"
                         .formatted(
@@ -228,9 +234,30 @@ public final class GpuAllocator {
                                 describeShares(plan.weights().shares()),
                                 expertLayers == 0
                                         ? ""
-                                        : "; the experts of %d stay in RAM".formatted(expertLayers),
+                                        : "; the experts of %d stay in RAM, with batches of %d rows%s"
+                                                .formatted(
+                                                        expertLayers,
+                                                        plan.rows(),
+                                                        plan.expertCacheBytes() == 0
+                                                                ? ""
+                                                                : " and a GPU cache of "
+                                                                        + ByteSizes.format(
+                                                                                plan
+                                                                                        .expertCacheBytes())),
                                 Math.ceilDiv(plan.gpuBytes(), 1 << 20)));
         return plan;
+    }
+
+    private static double usedExpertShare(Path shard) throws StageException {
+        try (GgufFile file = GgufFile.open(shard)) {
+            Metadata keys = file.metadata();
+            String architecture = keys.text("general.architecture").orElse("");
+            long experts = Math.max(1, keys.integer(architecture + ".expert_count").orElse(1));
+            return (double) keys.integer(architecture + ".expert_used_count").orElse(experts)
+                    / experts;
+        } catch (IOException e) {
+            throw new StageException("the shard " + shard + " cannot be read: " + e, e);
+        }
     }
 
     /** How far a plan exceeds the free lent memory, if the GPU's memory is the host's. */

@@ -7,9 +7,11 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.llama.WeightPlacement.Share;
+import coop.sahkar.worker.stage.StageTimes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -18,6 +20,8 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
@@ -28,14 +32,24 @@ import java.util.stream.IntStream;
  * @param weights the weights that go to the GPU
  * @param rows the most rows per batch
  * @param bufferBytes for each share of the weights, the part of its bytes that is compute buffers
+ * @param expertCacheBytes GPU memory, beyond the shares, for the most used of the experts in RAM
  */
-record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long hostBytes) {
+record GpuPlan(
+        WeightPlacement weights,
+        int rows,
+        List<Long> bufferBytes,
+        long hostBytes,
+        long expertCacheBytes) {
     private static final int MAX_MEASUREMENTS = 4;
 
     /** Added to measured buffers, for alignment and for the weights outside the layers. */
     private static final long MEASUREMENT_MARGIN_BYTES = 8L << 20;
 
     private static final double OVERFILL_STEP = 1.1;
+
+    /** Wider batches may move the experts of one more layer to RAM for this many that are there. */
+    private static final int HOST_LAYERS_PER_DISPLACED = 4;
+
     private static final Pattern EXPERTS = Pattern.compile("\\." + WeightPlacement.EXPERT_TENSOR);
 
     /** Measures the compute buffers of a plan that is not loaded. */
@@ -50,7 +64,7 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
     }
 
     long gpuBytes() {
-        return weights.shares().stream().mapToLong(Share::bytes).sum();
+        return weights.shares().stream().mapToLong(Share::bytes).sum() + expertCacheBytes;
     }
 
     private long bytesOn(Gpu card) {
@@ -83,7 +97,8 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
                         shares),
                 rows,
                 buffers,
-                hostBytes);
+                hostBytes,
+                0);
     }
 
     /**
@@ -127,7 +142,8 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
                     WeightPlacement.CPU,
                     model.batchRows(),
                     List.of(),
-                    model.memoryBytes(span, kvCells, mode));
+                    model.memoryBytes(span, kvCells, mode),
+                    0);
         }
 
         /**
@@ -145,13 +161,65 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
         }
 
         /**
-         * Like {@link #fit(List, long)}, with measured buffers. If they overfill a card, plans
-         * again and leaves room for the difference from their estimate.
+         * Like {@link #fit(List, long)}, with measured buffers. Experts in RAM are uploaded for
+         * each batch of a prompt, so batches then grow as far as memory allows.
          */
         GpuPlan fit(List<Budget> cards, long hostBudget, Meter meter) {
+            GpuPlan usual = fitMeasured(cards, meter, reduced -> fit(reduced, hostBudget));
+            int inRam = usual.weights.hostExpertLayers();
+            Predicate<GpuPlan> affordable =
+                    plan ->
+                            plan.weights.gpuLayers() == usual.weights.gpuLayers()
+                                    && plan.hostBytes <= hostBudget
+                                    && plan.weights.hostExpertLayers()
+                                            <= inRam
+                                                    + Math.ceilDiv(
+                                                            inRam, HOST_LAYERS_PER_DISPLACED);
+            boolean widens = inRam > 0 && usual.rows == ModelFootprint.GPU_ROWS;
+            for (int rows = Math.min(StageTimes.MAX_ROWS, kvCells);
+                    widens && rows > usual.rows;
+                    rows /= 2) {
+                int tried = rows;
+                GpuPlan wider =
+                        affordable.test(fitWeights(cards, rows))
+                                ? fitMeasured(cards, meter, reduced -> fitWeights(reduced, tried))
+                                : onCpu();
+                if (affordable.test(wider)) {
+                    return wider;
+                }
+            }
+            return usual;
+        }
+
+        /**
+         * Gives the memory that a plan leaves on its only card to llama.cpp's cache for experts, if
+         * that holds those of one token. A head keeps it for its projector.
+         *
+         * @param usedShare the part of a layer's experts that a token reads
+         */
+        GpuPlan withExpertCache(GpuPlan plan, List<Budget> cards, double usedShare) {
+            int inRam = plan.weights.hostExpertLayers();
+            if (inRam == 0
+                    || cards.size() > 1
+                    || (span.isHead() && model.profile().projector().fileBytes() > 0)) {
+                return plan;
+            }
+            long left = cards.getFirst().bytes() - plan.gpuBytes() - MEASUREMENT_MARGIN_BYTES;
+            // llama.cpp reserves up to two layers' worth of further slots.
+            return left < usedShare * expertBytes.max() * (inRam + 2)
+                    ? plan
+                    : new GpuPlan(plan.weights, plan.rows, plan.bufferBytes, plan.hostBytes, left);
+        }
+
+        /**
+         * If measured buffers overfill a card, plans again and leaves room for the difference from
+         * their estimate.
+         */
+        private GpuPlan fitMeasured(
+                List<Budget> cards, Meter meter, Function<List<Budget>, GpuPlan> estimator) {
             List<Budget> reduced = new ArrayList<>(cards);
             for (int attempt = 0; attempt < MAX_MEASUREMENTS; attempt++) {
-                GpuPlan estimate = fit(reduced, hostBudget);
+                GpuPlan estimate = estimator.apply(reduced);
                 GpuPlan plan = estimate.measuredBy(meter);
                 if (cards.stream()
                         .allMatch(each -> plan.bytesOn(each.card()) <= Math.max(0, each.bytes()))) {
@@ -215,16 +283,37 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
         }
 
         /** Returns the size on a GPU of each of the last layers, with its cache. */
-        private long[] layerBytes(int layers, int hostExpertLayers) {
+        private long[] layerBytes(int layers, int hostExpertLayers, int furtherRows) {
             return IntStream.range(fileLayers() - layers, fileLayers())
                     .mapToLong(index -> {
                         long onHost =
                                 index < hostExpertLayers
                                         ? expertBytes.sum(new Span(index, index + 1))
                                         : 0;
-                        return Math.max(0, wholeLayerBytes(index) - onHost);
+                        return Math.max(0, wholeLayerBytes(index) - onHost)
+                                + furtherRows * windowRowBytes(index);
                     })
                     .toArray();
+        }
+
+        /** The cache of a layer with a sliding window has a cell for each row of a batch. */
+        private long windowRowBytes(int index) {
+            WindowProfile window = model.profile().window();
+            int layer = span.first() + index;
+            return window.positions() == 0 || layer == span.end()
+                    ? 0
+                    : window.bytesPerPosition().sum(new Span(layer, layer + 1));
+        }
+
+        /**
+         * The buffers of a row beyond a GPU's usual batch. It is a prompt's, so a tail needs no
+         * logits for it.
+         */
+        private long furtherRowBytes() {
+            boolean hasLogits = computesLogits && span.isHead() && !span.isTail(model.blockCount());
+            int masks = model.profile().window().positions() == 0 ? 1 : 2;
+            return (model.hasMtp(span) ? 2 : 1) * model.promptRowBytes(kvCells, masks)
+                    + (hasLogits ? (long) model.buffers().vocabulary() * Float.BYTES : 0);
         }
 
         private long wholeLayerBytes(int index) {
@@ -261,18 +350,23 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
         }
 
         private Optional<GpuPlan> plan(
-                List<Budget> cards, int layers, int hostExpertLayers, int rows) {
-            long[] sizes = layerBytes(layers, hostExpertLayers);
-            long layerBytes = Arrays.stream(sizes).sum();
+                List<Budget> cards, int layers, int hostExpertLayers, int maxRows) {
+            int rows = Math.min(maxRows, ModelFootprint.GPU_ROWS);
+            long furtherBytes = (maxRows - rows) * furtherRowBytes();
+            long[] sizes = layerBytes(layers, hostExpertLayers, maxRows - rows);
+            long layerBytes = Arrays.stream(layerBytes(layers, hostExpertLayers, 0)).sum();
             boolean tail = span.isTail(model.blockCount());
             boolean outputOnGpu = computesLogits && (tail || span.isHead());
             long outputBytes = outputOnGpu ? outputBytes(tail) : 0;
             long computeBytes =
-                    (tail ? model : model.withoutMtp())
-                            .computeBytes(
-                                    outputOnGpu ? new Span(span.first(), model.blockCount()) : span,
-                                    kvCells,
-                                    rows);
+                    furtherBytes
+                            + (tail ? model : model.withoutMtp())
+                                    .computeBytes(
+                                            outputOnGpu
+                                                    ? new Span(span.first(), model.blockCount())
+                                                    : span,
+                                            kvCells,
+                                            rows);
             // Logits are computed on the GPU only; the host's other buffers remain.
             long hostLogits =
                     tail
@@ -282,11 +376,12 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
                             : 0;
             long hostBytes =
                     model.memoryBytes(span, kvCells, mode, rows)
+                            + furtherBytes
                             - layerBytes
                             - hostLogits
                             - (outputOnGpu && hasOwnOutput(tail) ? outputBytes : 0);
             Span withoutOutput = new Span(span.first(), Math.max(span.first() + 1, span.end() - 1));
-            long innerBytes = model.computeBytes(withoutOutput, kvCells, rows);
+            long innerBytes = furtherBytes + model.computeBytes(withoutOutput, kvCells, rows);
             List<Share> shares = divide(cards, sizes, innerBytes, outputBytes + computeBytes);
             if (shares.isEmpty()) {
                 return Optional.empty();
@@ -296,7 +391,7 @@ record GpuPlan(WeightPlacement weights, int rows, List<Long> bufferBytes, long h
             buffers.add(computeBytes);
             WeightPlacement weights =
                     new WeightPlacement(layers + 1, hostExpertLayers, outputOnGpu, shares);
-            return Optional.of(new GpuPlan(weights, rows, buffers, hostBytes));
+            return Optional.of(new GpuPlan(weights, maxRows, buffers, hostBytes, 0));
         }
 
         /** The size of the matrix that llama.cpp takes for the output. */

@@ -2,7 +2,6 @@ package coop.sahkar.worker.agent.host;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Fingerprints;
-import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.ProjectorProfile;
@@ -133,11 +132,18 @@ public final class LlamaLoader implements StageLoader {
         Opener<LlamaStage> stage =
                 (model, plan) -> {
                     // A draft model keeps its smaller batches.
-                    boolean widen = options.maxRows() == ShardBuffers.MAX_ROWS;
+                    boolean widen = options.maxRows() == footprint.batchRows();
+                    int rows =
+                            plan.usesGpu()
+                                    ? plan.rows()
+                                    : model.cpuRows(footprint, options.kvCells());
                     return model.openStage(
                             span,
                             footprint.blockCount(),
-                            widen ? options.withMaxRows(plan.rows()) : options);
+                            widen
+                                    ? options.withMaxRows(rows)
+                                            .withExpertCache(plan.expertCacheBytes())
+                                    : options);
                 };
         GpuPlan.Meter meter =
                 plan ->

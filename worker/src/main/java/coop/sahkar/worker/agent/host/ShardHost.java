@@ -394,7 +394,8 @@ public final class ShardHost implements AutoCloseable {
                         .toList();
         long spare = Math.min(drafts.spareBytes(hosted.values()), options.hostBytes());
         long bytes = spare / Math.max(1, engines.size());
-        long queueBytes = HeapBudget.ofThisJvm().inboundBytes() / Math.max(1, engines.size());
+        long queueBytes =
+                HeapBudget.of(options.hostBytes()).inboundBytes() / Math.max(1, engines.size());
         for (StageEngine engine : engines) {
             engine.setSpareBytes(bytes);
             engine.setQueueBytes(queueBytes);

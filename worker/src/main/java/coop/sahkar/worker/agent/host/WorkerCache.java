@@ -34,9 +34,7 @@ public final class WorkerCache implements AutoCloseable {
         this.cacheDiskBytes = cacheDiskBytes;
         this.logs =
                 LogStorage.open(
-                        data.resolve("hidden-states"),
-                        HeapBudget.ofThisJvm().logBytes(),
-                        logDiskBytes);
+                        data.resolve("hidden-states"), HeapBudget.of(0).logBytes(), logDiskBytes);
         this.disk = DiskCache.open(data.resolve("kv-cache"), cacheDiskBytes);
         this.time = time;
         this.timer = time.newScheduler("cache-expiry");

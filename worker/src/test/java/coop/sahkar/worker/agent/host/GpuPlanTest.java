@@ -108,6 +108,37 @@ class GpuPlanTest {
     }
 
     @Test
+    void expertsInRamGetTheWidestBatchesThatFit() {
+        GpuPlan.Shard shard = shard(WHOLE, 420 * MB);
+        GpuPlan widest = shard.fit(cards(7_000 * MB), AMPLE, _ -> Map.of());
+
+        assertThat(widest.rows()).isEqualTo(4096);
+        assertThat(widest.gpuBytes()).isLessThanOrEqualTo(7_000 * MB);
+        assertThat(shard.fit(cards(7_000 * MB), widest.hostBytes() - 1, _ -> Map.of()).rows())
+                .isEqualTo(2048);
+        assertThat(
+                        shard.fit(
+                                        cards(7_000 * MB),
+                                        AMPLE,
+                                        plan -> Map.of("CUDA0", 2 * MB * plan.rows()))
+                                .rows())
+                .as("as without flash attention")
+                .isEqualTo(1024);
+        assertThat(shard.fit(cards(AMPLE), AMPLE, _ -> Map.of()).rows()).isEqualTo(512);
+    }
+
+    @Test
+    void theMemoryThatIsLeftCachesExpertsIfItHoldsThoseOfAToken() {
+        GpuPlan.Shard shard = shard(WHOLE, 420 * MB);
+        GpuPlan plan = shard.fit(cards(7_000 * MB), AMPLE);
+        long budget = plan.gpuBytes() + 400 * MB;
+
+        assertThat(shard.withExpertCache(plan, cards(budget), 1.0 / 32).gpuBytes())
+                .isBetween(budget - 10 * MB, budget);
+        assertThat(shard.withExpertCache(plan, cards(budget), 1.0 / 8)).isEqualTo(plan);
+    }
+
+    @Test
     void aDenseModelOffloadsWholeLayers() {
         assertThat(withoutShares(shard(WHOLE, 0).fit(cards(7_000 * MB), AMPLE).weights()))
                 .isEqualTo(new WeightPlacement(13 + 1, 0, true));
