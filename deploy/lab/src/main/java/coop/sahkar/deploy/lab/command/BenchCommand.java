@@ -10,6 +10,7 @@ import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.lab.common.Scaling;
 import coop.sahkar.deploy.lab.load.GatewayReport;
 import coop.sahkar.deploy.lab.load.LogReport;
 import coop.sahkar.deploy.lab.load.PlannerBench;
@@ -65,6 +66,8 @@ import picocli.CommandLine.Option;
             "",
             "Examples:",
             "  sahkar bench",
+            "  sahkar bench --machines --stages 2 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
+            "  sahkar bench --machines --emulated-gpu --stages 4 --delay 15 --uplink 20",
             "  sahkar bench --shape 160M --shape 1.1B --json bench.json",
             "  sahkar bench --model other.gguf",
             "  sahkar bench --stages 2 --threads 2 --sessions 8",
@@ -156,7 +159,8 @@ final class BenchCommand extends Subcommand {
     @Option(
             names = "--tokens",
             paramLabel = "N",
-            description = "Tokens generated in each run. Default: 64, or fewer with --model.")
+            description =
+                    "Tokens generated in each run. Default: 64, or fewer with --model; 32 with --machines.")
     private @Nullable Integer tokens;
 
     @Option(
@@ -221,6 +225,8 @@ final class BenchCommand extends Subcommand {
             description = "With --record: the members, 10 to 10000. Default: 1000.")
     private int accounts;
 
+    @Mixin private MachinesBenchOptions machines = new MachinesBenchOptions();
+
     @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
 
     @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
@@ -246,6 +252,9 @@ final class BenchCommand extends Subcommand {
     public Integer call() throws IOException, InterruptedException {
         threads = requestedThreads == null ? Machine.read().cores() : requestedThreads;
         validate();
+        if (machines.enabled()) {
+            return benchMachines();
+        }
         if (gateway.enabled()) {
             return benchGateway();
         }
@@ -292,6 +301,26 @@ final class BenchCommand extends Subcommand {
             return benchSecondTurns();
         }
         return benchPipeline();
+    }
+
+    private int benchMachines() throws IOException, InterruptedException {
+        Scaling.Workload workload =
+                new Scaling.Workload(
+                        orElse(promptTokens, PROMPT_TOKENS),
+                        orElse(tokens, TOKENS / 2),
+                        sessions,
+                        rounds);
+        List<Scaling> results =
+                distance.emulated()
+                        ? machines.emulate(distance, stages, delayMillis, workload)
+                        : MachinesBenchOptions.measure(
+                                file,
+                                workerConfig(),
+                                requestedThreads,
+                                served,
+                                workload,
+                                this::reportStep);
+        return print(results, MachinesBenchOptions.table(results, distance.emulated()));
     }
 
     private int benchRounding() throws IOException, InterruptedException {
@@ -436,7 +465,7 @@ final class BenchCommand extends Subcommand {
                 served.measure(
                         trainedModel(),
                         workerConfig(),
-                        new ServerComparisonOptions.Workload(
+                        new Scaling.Workload(
                                 orElse(promptTokens, PROMPT_TOKENS / 2),
                                 orElse(tokens, TOKENS),
                                 sessions,
@@ -515,7 +544,8 @@ final class BenchCommand extends Subcommand {
     private void validate() {
         served.validate();
         drafts.validate(file != null, distance.enabled());
-        distance.validate(stages, tokens, served.enabled());
+        distance.validate(stages, tokens, served.enabled(), machines.enabled());
+        machines.validate(stages, distance.emulated());
         if (stages < 1 || stages > MAX_STAGES) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--stages takes a number from 1 to " + MAX_STAGES + ".");

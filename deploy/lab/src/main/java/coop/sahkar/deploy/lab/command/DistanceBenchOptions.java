@@ -51,7 +51,7 @@ final class DistanceBenchOptions {
             names = "--uplink",
             paramLabel = "MBIT",
             description =
-                    "With --distance: each worker's upload rate, in Mbit/s. Real workers need root for it. Default: no limit.")
+                    "With --distance or --emulated-gpu: each worker's upload rate, in Mbit/s. Real workers need root for it. Default: no limit.")
     private double uplink;
 
     @Option(
@@ -64,7 +64,7 @@ final class DistanceBenchOptions {
     @Option(
             names = "--emulated-gpu",
             description =
-                    "With --distance: record both models once, and replay them through the real engines on a virtual clock, with the batch times of a GPU.")
+                    "With --distance: record both models once, and replay them through the real engines on a virtual clock, with the batch times of a GPU. With --machines: each machine is such a GPU, and no model is needed.")
     private boolean emulated;
 
     @Option(
@@ -160,15 +160,28 @@ final class DistanceBenchOptions {
         return enabled;
     }
 
+    boolean emulated() {
+        return emulated;
+    }
+
+    EmulatedRing.Setup emulatedRing(int stages, int width, int delayMillis, int slowStage) {
+        return new EmulatedRing.Setup(
+                stages,
+                width,
+                new LinkConditions(delayMillis, uplink, 0),
+                new EmulatedRing.Costs(costs.get(0), costs.get(1), costs.get(2)),
+                slowStage);
+    }
+
     private boolean shapesPackets() {
         return uplink > 0 || loss > 0;
     }
 
     /** Rejects invalid option combinations before anything is started. */
-    void validate(int stages, @Nullable Integer tokens, boolean hasRpc) {
+    void validate(int stages, @Nullable Integer tokens, boolean hasRpc, boolean machines) {
         require(
-                enabled || (uplink == 0 && loss == 0 && !emulated),
-                "--uplink, --loss and --emulated-gpu require --distance.");
+                enabled || (machines && emulated) || (uplink == 0 && loss == 0 && !emulated),
+                "--uplink, --loss and --emulated-gpu require --distance, or --machines with --emulated-gpu.");
         require(
                 emulated || (clients == 1 && recording == null),
                 "--clients and --recording require --emulated-gpu.");
@@ -197,7 +210,7 @@ final class DistanceBenchOptions {
                 "llama.cpp's RPC is measured only with --delay: without --uplink, --loss and --emulated-gpu.");
     }
 
-    private static void require(boolean condition, String message) {
+    static void require(boolean condition, String message) {
         if (!condition) {
             throw new CommandFailure(ExitCode.USAGE, message);
         }
@@ -238,12 +251,7 @@ final class DistanceBenchOptions {
         steps.accept("replaying");
         int stages = workload.workers.workers();
         EmulatedBench bench =
-                new EmulatedBench(
-                        new EmulatedRing.Setup(
-                                stages,
-                                texts.width(),
-                                link,
-                                new EmulatedRing.Costs(costs.get(0), costs.get(1), costs.get(2))));
+                new EmulatedBench(emulatedRing(stages, texts.width(), workload.delayMillis, -1));
         return new Report(
                 true,
                 stages,

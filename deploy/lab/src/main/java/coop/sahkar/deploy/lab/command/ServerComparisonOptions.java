@@ -13,6 +13,7 @@ import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.deploy.lab.common.Scaling.Workload;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
 import coop.sahkar.deploy.lab.speed.LlamaServer;
 import coop.sahkar.deploy.lab.speed.RpcServers;
@@ -39,9 +40,6 @@ final class ServerComparisonOptions {
     /** llama-server serves its one model under any name. */
     static final String ANY_MODEL = "any";
 
-    /** The concurrency level measured between one session and all of them. */
-    private static final int MID_CONCURRENCY = 4;
-
     /** Context for the chat template and for the user message after a shared system prompt. */
     private static final int EXTRA_CONTEXT_TOKENS = 1024;
 
@@ -63,22 +61,16 @@ final class ServerComparisonOptions {
                     "With --llama-server: also measure a llama-server whose model is split over as many llama.cpp RPC servers as there are workers.")
     private @Nullable Path rpcServer;
 
-    /**
-     * The benchmark's parameters.
-     *
-     * @param promptTokens the length of the long prompt
-     * @param tokens the length of each completion
-     * @param sessions the maximum number of concurrent sessions
-     * @param rounds how often everything is measured
-     */
-    record Workload(int promptTokens, int tokens, int sessions, int rounds) {}
-
     boolean enabled() {
         return llamaServer != null;
     }
 
     @Nullable Path llamaServer() {
         return llamaServer;
+    }
+
+    @Nullable Path rpcServer() {
+        return rpcServer;
     }
 
     /** Rejects invalid option combinations before anything is started. */
@@ -95,16 +87,16 @@ final class ServerComparisonOptions {
         try (ResourceScope lifetime = new ResourceScope()) {
             DemoPool pool = lifetime.add(DemoPool.start(coop.sahkar.governance.Policy.DEFAULT));
             pool.serve(SahkarHome.launcher(), model, workers, workers.workers(), steps);
-            HttpServerBench bench = new HttpServerBench(workload.promptTokens, workload.tokens);
+            HttpServerBench bench = new HttpServerBench(workload.promptTokens(), workload.tokens());
             bench.add("pool", client(lifetime, pool), pool.modelId());
-            int chatTokens = workload.promptTokens + workload.tokens;
+            int chatTokens = workload.promptTokens() + workload.tokens();
             bench.add(
                     "llama-server",
                     startLlamaServer(
                             lifetime,
                             model,
                             workers,
-                            workload.sessions,
+                            workload.sessions(),
                             chatTokens,
                             List.of(),
                             steps),
@@ -121,19 +113,14 @@ final class ServerComparisonOptions {
                                 lifetime,
                                 model,
                                 workers,
-                                workload.sessions,
+                                workload.sessions(),
                                 chatTokens,
                                 rpcArguments,
                                 steps),
                         ANY_MODEL);
             }
-            List<Integer> concurrencies =
-                    new ArrayList<>(
-                            new TreeSet<>(
-                                    List.of(
-                                            Math.min(MID_CONCURRENCY, workload.sessions),
-                                            workload.sessions)));
-            return bench.run(concurrencies, workload.rounds, steps);
+
+            return bench.run(workload.concurrencies(), workload.rounds(), steps);
         } catch (DemoException | InferenceException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }

@@ -17,8 +17,8 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * Streams and times greedy chat completions from an OpenAI-compatible server. Unlike the client
- * library, it sends any request field, such as {@code ignore_eos}. Thread-safe.
+ * Streams and times chat completions, by default greedy ones, from an OpenAI-compatible server.
+ * Unlike the client library, it sends any request field, such as {@code ignore_eos}. Thread-safe.
  */
 final class ChatStreamClient implements AutoCloseable {
     private static final JsonMapper JSON = JsonMapper.builder().build();
@@ -69,7 +69,7 @@ final class ChatStreamClient implements AutoCloseable {
             throws InterruptedException {
         Map<String, Object> body = new LinkedHashMap<>(options);
         body.put("messages", messages);
-        body.put("temperature", 0);
+        body.putIfAbsent("temperature", 0);
         body.put("stream", true);
         body.put("stream_options", Map.of("include_usage", true));
         HttpRequest request =

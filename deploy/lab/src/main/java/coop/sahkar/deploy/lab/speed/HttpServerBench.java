@@ -125,7 +125,7 @@ public final class HttpServerBench {
             Completion completion = server.generate(shortPrompt(round, 0), tokens);
             firstTokenMillis.add(completion.timings().firstToken().toNanos() / 1e6);
             decode.add(Speed.of(completion).decode());
-            prefill.add(Speed.of(server.generate(longPrompt(round), 2)).prefill());
+            prefill.add(Speed.of(server.generate(longPrompt(round, promptTokens), 2)).prefill());
             for (int concurrency : concurrencyLevels) {
                 List<String> prompts =
                         IntStream.rangeClosed(1, concurrency)
@@ -153,7 +153,7 @@ public final class HttpServerBench {
                 .formatted(client, round + 1, place);
     }
 
-    private String longPrompt(int round) {
+    static String longPrompt(int round, int promptTokens) {
         return new Random(round)
                 .ints(promptTokens, 0, PLACES.size())
                 .mapToObj(PLACES::get)

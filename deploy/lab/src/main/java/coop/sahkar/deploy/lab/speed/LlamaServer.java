@@ -91,6 +91,10 @@ public final class LlamaServer implements AutoCloseable {
         }
     }
 
+    long pid() {
+        return server.pid();
+    }
+
     /** The base URL. */
     public String url() {
         return "http://" + server.address();

@@ -13,6 +13,8 @@ import java.util.stream.Collectors;
 
 /** A set of local llama.cpp RPC servers, llama.cpp's own mechanism for distributed inference. */
 public final class RpcServers implements AutoCloseable {
+    private static final int ALL_LAYERS = 999;
+
     private final List<LocalServer> servers = new ArrayList<>();
     private final List<LatencyProxy> proxies = new ArrayList<>();
 
@@ -46,11 +48,19 @@ public final class RpcServers implements AutoCloseable {
         }
     }
 
+    long pid(int server) {
+        return servers.get(server).pid();
+    }
+
     /** The llama-server arguments that offload the model to these servers. */
     public List<String> arguments() {
+        return arguments(ALL_LAYERS);
+    }
+
+    List<String> arguments(int layers) {
         String addresses =
                 servers.stream().map(LocalServer::address).collect(Collectors.joining(","));
-        return List.of("--rpc", addresses, "--n-gpu-layers", "999");
+        return List.of("--rpc", addresses, "--n-gpu-layers", String.valueOf(layers));
     }
 
     /**
