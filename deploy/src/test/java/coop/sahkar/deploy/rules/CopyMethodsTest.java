@@ -29,6 +29,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Type;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -80,6 +81,8 @@ class CopyMethodsTest {
     /** Valid instances of classes that reject random fields. */
     private static final Map<String, RandomValues.Example> EXAMPLES =
             Map.of(
+                    "ByteBuffer",
+                    random -> ByteBuffer.allocate(Integer.BYTES).putInt(0, random.number()),
                     "Cuts",
                     random -> new Cuts(2 + random.number() % 100, 1),
                     "ExtendedOptions",

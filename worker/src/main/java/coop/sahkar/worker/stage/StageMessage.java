@@ -186,11 +186,11 @@ public sealed interface StageMessage
             }
             ByteBuffer f32 = HiddenStates.toF32(hidden, codec);
             HiddenCodec chosen = HiddenStates.codecFor(f32, tokens.length, linkCodec);
-            return chosen == codec ? this : encodedAs(chosen, HiddenStates.encode(f32, chosen));
+            return chosen == codec ? this : withHidden(chosen, HiddenStates.encode(f32, chosen));
         }
 
         /** Returns a copy with the same hidden states in other bytes. */
-        public Frame encodedAs(HiddenCodec newCodec, ByteBuffer bytes) {
+        public Frame withHidden(HiddenCodec newCodec, ByteBuffer bytes) {
             return new Frame(
                     session,
                     epoch,

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine.batch;
 
+import coop.sahkar.worker.stage.StageTimes;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -13,6 +14,9 @@ final class PrefillPacer {
 
     /** A stage may hold a token up for longer only if that makes rows cheaper by as much. */
     private static final long MAX_STALL_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** A new request waits for the running chunk, so a longer one must make rows far cheaper. */
+    private static final long MAX_ARRIVAL_WAIT_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private static final long MAX_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(30);
 
@@ -28,13 +32,20 @@ final class PrefillPacer {
      * @param slowdown what the pauses and the stalls of the chats multiply a prompt's cost by
      */
     record Cycle(double chunks, double chunkNanos, double pauseNanos, double slowdown) {
-        private static final Cycle UNPACED = new Cycle(Double.POSITIVE_INFINITY, 0, 0, 1);
 
         static Cycle of(RouteTimes route, int rows, double chatNanos) {
-            if (chatNanos == 0) {
-                return UNPACED;
-            }
             double chunk = route.bottleneckNanos(rows);
+            if (chatNanos == 0) {
+                double bearable =
+                        Math.max(
+                                (double) MAX_ARRIVAL_WAIT_NANOS,
+                                route.bottleneckNanos(2 * StageTimes.TILE_ROWS));
+                return new Cycle(
+                        Double.POSITIVE_INFINITY,
+                        chunk,
+                        0,
+                        Math.sqrt(Math.max(1, chunk / bearable)));
+            }
             double roundTrip = route.roundTripNanos(rows);
             double token =
                     roundTrip + chatNanos * route.bottleneckNanos(1) / route.roundTripNanos(1);

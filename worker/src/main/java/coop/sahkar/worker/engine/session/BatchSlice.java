@@ -77,7 +77,7 @@ public record BatchSlice(
             // An F32 frame is still a view of the results, which the next batch overwrites.
             frames.add(
                     frame.codec() == HiddenCodec.F32
-                            ? frame.encodedAs(
+                            ? frame.withHidden(
                                     HiddenCodec.F32,
                                     FrameTensors.write(results, row + from, to - from, width))
                             : frame);

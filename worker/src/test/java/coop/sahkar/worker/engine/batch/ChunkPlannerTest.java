@@ -42,6 +42,14 @@ class ChunkPlannerTest {
     }
 
     @Test
+    void aLargeModelOnACpuDoesNotKeepNewRequestsWaitingForASmallGain() {
+        Terms terms = new Terms(5e8, 5e7, 0);
+
+        assertThat(chunks(route(new StageTimes(terms, terms, 64, 512, true), 1, 512, 0), 8_192, 0))
+                .allMatch(chunk -> chunk <= 128);
+    }
+
+    @Test
     void aShortPromptIsDividedAmongCpus() {
         assertThat(chunks(route(CPU, 3, 512, 30), 60, 0)).hasSizeGreaterThan(2);
     }

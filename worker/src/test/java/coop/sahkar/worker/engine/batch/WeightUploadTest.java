@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.stage.EngineLimits;
@@ -12,6 +13,8 @@ import coop.sahkar.worker.stage.Routes;
 import coop.sahkar.worker.stage.StageTimes;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.SplittableRandom;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -95,5 +98,39 @@ class WeightUploadTest {
         }
         assertThat(agent.tokens).hasSize(1);
         assertThat(uploads).hasSizeBetween(1, 5);
+    }
+
+    /** Tight queues keep the rest of a chunk from arriving. */
+    @SeededTest(fixed = 10, campaign = 300)
+    void chunksAreDividedAndJoinedWithoutLosingARow(int seed) {
+        SplittableRandom random = new SplittableRandom(seed);
+        RingSimulation ring =
+                new RingSimulation(
+                        seed,
+                        EngineLimits.builder().queueBytes(4_000L << random.nextInt(10)).build(),
+                        BatchPolicy.DEFAULT);
+        ring.uploadsWeights = _ -> random.nextBoolean();
+        for (RouteStage stage : ROUTE) {
+            ring.batchRows = CPU_ROWS << random.nextInt(6);
+            ring.with(List.of(stage), 30_000, 8);
+            long batchMicros = random.nextLong(50_000);
+            ring.setBatchMicros(stage.workerId(), rows -> batchMicros + 10L * rows);
+        }
+        int tokens = random.nextInt(1, 3_000);
+        List<RecordingSink> sinks =
+                IntStream.range(0, 3)
+                        .mapToObj(session -> start(ring, session, tokens, 10))
+                        .toList();
+
+        for (int second = 0;
+                second < 600 && !sinks.stream().allMatch(RecordingSink::hasEnded);
+                second++) {
+            ring.advance(1_000);
+        }
+
+        for (int session = 0; session < sinks.size(); session++) {
+            assertThat(sinks.get(session).tokens)
+                    .isEqualTo(Routes.expected(Routes.prompt(tokens, session), SEED, 10));
+        }
     }
 }
