@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.WorkerStandings;
@@ -60,7 +61,7 @@ public final class LayerAuditor {
     private static final Pattern SELF_TEST_FINDING =
             Pattern.compile(
                     SELF_TEST
-                            + " against (?:the CPU|its earlier results) found (?:NaN or infinite values|a difference of \\d{1,3} %) in layer \\d{1,4} of (.*)");
+                            + " against (?:the CPU|its earlier results) found (?:NaN or infinite values|a difference of \\d{1,3} %) in layer (\\d{1,4}) of (.*)");
 
     private final Liveness liveness;
     private final CheckBoard board;
@@ -100,9 +101,7 @@ public final class LayerAuditor {
         commands.clear();
         observe();
         selector.update(state, now);
-        board.takeSelfTestFailures()
-                .forEach((id, finding) ->
-                        quarantine(id, isWellFormed(finding) ? finding : SELF_TEST + " failed"));
+        board.takeSelfTestFailures().forEach(this::onSelfTestFailure);
         pending.removeIf(this::collect);
         checks.values().removeIf(this::advance);
         startChecks();
@@ -118,9 +117,20 @@ public final class LayerAuditor {
         return List.copyOf(commands);
     }
 
-    private boolean isWellFormed(String finding) {
+    /** The worker has to pass the layer that failed, since its fault may not show in others. */
+    private void onSelfTestFailure(String workerId, String finding) {
         Matcher matcher = SELF_TEST_FINDING.matcher(finding);
-        return matcher.matches() && !state.modelsNamed(matcher.group(1)).isEmpty();
+        List<ModelRecord> models =
+                matcher.matches() ? state.modelsNamed(matcher.group(2)) : List.of();
+        CheckedWorker worker = workers.get(workerId);
+        if (worker != null && !models.isEmpty()) {
+            int layer = Integer.parseInt(matcher.group(1));
+            selector.units(models.getLast().id())
+                    .filter(unit -> layer < unit.span().end())
+                    .findFirst()
+                    .ifPresent(unit -> worker.recheck = unit);
+        }
+        quarantine(workerId, models.isEmpty() ? SELF_TEST + " failed" : finding);
     }
 
     private void observe() {

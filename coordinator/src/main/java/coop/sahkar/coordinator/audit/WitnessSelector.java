@@ -151,7 +151,7 @@ final class WitnessSelector {
                                 : Optional.of(choices.get(subject.setbacks % choices.size())));
     }
 
-    private Stream<HeldShard> units(String modelId) {
+    Stream<HeldShard> units(String modelId) {
         return Stream.ofNullable(state.models().get(modelId))
                 .flatMap(model -> {
                     Cuts cuts = model.manifest().cuts();

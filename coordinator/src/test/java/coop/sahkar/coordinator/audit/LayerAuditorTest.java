@@ -1,0 +1,49 @@
+package coop.sahkar.coordinator.audit;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.liveness.CheckBoard;
+import coop.sahkar.coordinator.liveness.LeaseTable;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.Span;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class LayerAuditorTest {
+    @ParameterizedTest
+    @ValueSource(ints = {0, 2, 5})
+    void aWorkerThatFailsItsSelfTestHasToPassThatLayer(int layer) {
+        AuditedPool pool = new AuditedPool(1, 1);
+        AtomicLong now = new AtomicLong();
+        Liveness liveness = new Liveness(pool.log::state, new LeaseTable(0), now::get);
+        LayerAuditor auditor = new LayerAuditor(liveness, new AuditCounts(), new Random(1));
+        String finding =
+                "a self-test against its earlier results found a difference of 50 % in layer "
+                        + layer
+                        + " of m";
+
+        for (int step = 0; step < 10 && liveness.checks().tasks("b1").isEmpty(); step++) {
+            now.addAndGet(60_000);
+            for (String worker : List.of("a1", "b1", "c1")) {
+                var _ =
+                        liveness.leases()
+                                .attached(
+                                        worker,
+                                        WorkerTraits.of(Capability.LAYER_CHECKS),
+                                        now.get());
+            }
+            auditor.tick(pool.log.state(), now.get()).forEach(pool.log::propose);
+            liveness.checks().onReport("b1", finding, List.of(), CheckBoard.Findings.NONE);
+        }
+
+        assertThat(pool.excluded()).containsExactly("b1");
+        assertThat(liveness.checks().tasks("b1"))
+                .extracting(task -> task.layers().span())
+                .containsExactly(new Span(layer, layer + 1));
+    }
+}
