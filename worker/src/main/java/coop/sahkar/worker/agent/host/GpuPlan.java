@@ -48,7 +48,7 @@ record GpuPlan(
     private static final double OVERFILL_STEP = 1.1;
 
     /** Wider batches may move the experts of one more layer to RAM for this many that are there. */
-    private static final int HOST_LAYERS_PER_DISPLACED = 4;
+    private static final int HOST_LAYERS_PER_DISPLACED = 2;
 
     private static final Pattern EXPERTS = Pattern.compile("\\." + WeightPlacement.EXPERT_TENSOR);
 

@@ -123,7 +123,7 @@ class GpuPlanTest {
                                         plan -> Map.of("CUDA0", 2 * MB * plan.rows()))
                                 .rows())
                 .as("as without flash attention")
-                .isEqualTo(1024);
+                .isEqualTo(2048);
         assertThat(shard.fit(cards(AMPLE), AMPLE, _ -> Map.of()).rows()).isEqualTo(512);
     }
 
