@@ -20,7 +20,7 @@ class LayerAuditorTest {
     void aWorkerThatFailsItsSelfTestHasToPassThatLayer(int layer) {
         AuditedPool pool = new AuditedPool(1, 1);
         AtomicLong now = new AtomicLong();
-        Liveness liveness = new Liveness(pool.log::state, new LeaseTable(0), now::get);
+        Liveness liveness = new Liveness(pool.log, new LeaseTable(0), now::get);
         LayerAuditor auditor = new LayerAuditor(liveness, new AuditCounts(), new Random(1));
         String finding =
                 "a self-test against its earlier results found a difference of 50 % in layer "
