@@ -116,7 +116,8 @@ public final class ShardHost implements AutoCloseable {
                         });
         this.drafts = new DraftHost(options, fetcher, ports.loader(), reconciling, time);
         this.prefetcher = new Prefetcher(fetcher, options.retry(), reconciling, time);
-        ShardProber prober = new ShardProber(options, fetcher, ports.loader(), () -> snapshot);
+        ShardProber prober =
+                new ShardProber(options, fetcher, ports.loader(), () -> snapshot, time);
         this.selfTest = new SelfTest(prober, ports.loader(), time, new Random(random.nextLong()));
         this.checks = new CheckTasks(prober, () -> snapshot);
     }

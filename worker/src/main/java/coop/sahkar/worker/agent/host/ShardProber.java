@@ -40,6 +40,7 @@ final class ShardProber {
     private final ShardFetcher fetcher;
     private final StageLoader loader;
     private final Supplier<List<HostedShard>> shards;
+    private final Time time;
 
     @FunctionalInterface
     private interface Work<T> {
@@ -50,11 +51,13 @@ final class ShardProber {
             HostOptions options,
             ShardFetcher fetcher,
             StageLoader loader,
-            Supplier<List<HostedShard>> shards) {
+            Supplier<List<HostedShard>> shards,
+            Time time) {
         this.options = options;
         this.fetcher = fetcher;
         this.loader = loader;
         this.shards = shards;
+        this.time = time;
     }
 
     /** Returns the smallest shard that has a layer. */
@@ -74,9 +77,10 @@ final class ShardProber {
     /** Waits for a moment at which a probe delays no request. */
     void awaitIdle(Cancellation cancellation) throws InterruptedException {
         boolean idle = false;
-        for (long waited = 0; !idle && waited < MAX_IDLE_WAIT_MILLIS; waited += IDLE_MILLIS) {
+        long deadlineMillis = time.monotonicMillis() + MAX_IDLE_WAIT_MILLIS;
+        while (!idle && time.monotonicMillis() < deadlineMillis) {
             idle = hasNoSessions();
-            Time.system().sleep(IDLE_MILLIS, TimeUnit.MILLISECONDS);
+            time.sleep(IDLE_MILLIS, TimeUnit.MILLISECONDS);
             cancellation.throwIfCancelled();
             idle &= hasNoSessions();
         }
