@@ -8,11 +8,13 @@ import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.client.TokenLogprob;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.worker.stage.StageTimes;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -42,6 +44,11 @@ class MultiTurnCacheIT {
     /** An upper bound on the tokens that a turn adds, including those of the chat template. */
     private static final int NEW_TOKENS = 60;
 
+    /** A near tie as audits define it: a difference in log probability among the top tokens. */
+    private static final double TIE_MARGIN = 0.5;
+
+    private static final int TIE_LOGPROBS = 5;
+
     @TempDir private static Path scratch = Path.of("");
     private @Nullable TestPool running;
     private int accounts;
@@ -70,16 +77,37 @@ class MultiTurnCacheIT {
         return pool().client(pool().createKey("member" + ++accounts));
     }
 
+    /** The chunks of a long prompt vary, and round differently, so texts may part at a near tie. */
     private void assertSameUncached(MultiTurnBench.Turn turn) {
-        MultiTurnBench.Turn uncached;
+        GenerationOptions greedy =
+                GenerationOptions.builder()
+                        .temperature(0)
+                        .maxTokens(turn.completion().usage().completionTokens())
+                        .logprobs(TIE_LOGPROBS)
+                        .build();
+        Completion uncached;
         try (InferenceClient other = newAccount()) {
-            uncached = new MultiTurnBench(other, pool().model()).turn(turn.chat());
+            uncached =
+                    other.complete(InferenceRequest.chat(pool().model(), turn.chat()).with(greedy));
         }
-        assertThat(uncached.text()).isEqualTo(turn.text());
-        assertThat(uncached.cachedTokens()).isZero();
-        System.out.printf(
-                "second turn of %d tokens: %.1f ms, %.1f ms uncached%n",
-                turn.promptTokens(), turn.firstTokenMillis(), uncached.firstTokenMillis());
+        assertThat(uncached.usage().cachedTokens()).isZero();
+        if (uncached.text().equals(turn.text())) {
+            return;
+        }
+        List<String> alternatives = new ArrayList<>();
+        StringBuilder before = new StringBuilder();
+        for (TokenLogprob chosen : uncached.logprobs()) {
+            for (TokenLogprob other : chosen.top()) {
+                if (!other.token().equals(chosen.token())
+                        && chosen.logprob() - other.logprob() < TIE_MARGIN) {
+                    alternatives.add((before + other.token()).stripLeading());
+                }
+            }
+            before.append(chosen.token());
+        }
+        assertThat(alternatives)
+                .as("the near ties of '%s', for '%s'", uncached.text(), turn.text())
+                .anyMatch(turn.text()::startsWith);
     }
 
     @Test
@@ -101,10 +129,13 @@ class MultiTurnCacheIT {
     @Test
     @Order(2)
     void aPromptReusesThePreviousCompletion() {
-        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(40).build();
-        String prompt = "Tariq and Meera went to the sea. ".repeat(8);
+        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(20).build();
+        String prompt = "Tariq and Meera went to the sea. ".repeat(4);
         Completion first = complete(prompt, greedy);
         Completion next = complete(prompt + first.text() + " Then", greedy);
+        assertThat(next.usage().promptTokens())
+                .as("less than an attention tile, so that all chunks round alike")
+                .isLessThan(StageTimes.TILE_ROWS);
         assertThat(next.usage().cachedTokens())
                 .isGreaterThanOrEqualTo(first.usage().promptTokens())
                 .isLessThan(next.usage().promptTokens());
