@@ -34,6 +34,9 @@ final class LlamaLog {
     private static final int ERROR = 4;
     private static final int CONTINUED = 5;
 
+    /** llama.cpp has one log callback, however often the process loads it. */
+    private static final LlamaLog SHARED = new LlamaLog();
+
     private final StringBuilder line = new StringBuilder();
     private final StringBuilder errors = new StringBuilder();
     private final Map<Thread, Consumer<String>> diversions = new HashMap<>();
@@ -41,7 +44,6 @@ final class LlamaLog {
 
     /** Redirects a library's log for the rest of the process's life. */
     static LlamaLog install(Symbols symbols, Arena arena) {
-        LlamaLog log = new LlamaLog();
         try {
             MethodHandle onText =
                     MethodHandles.lookup()
@@ -53,7 +55,7 @@ final class LlamaLog {
                                             int.class,
                                             MemorySegment.class,
                                             MemorySegment.class))
-                            .bindTo(log);
+                            .bindTo(SHARED);
             MemorySegment stub =
                     Linker.nativeLinker()
                             .upcallStub(
@@ -62,7 +64,7 @@ final class LlamaLog {
                                     arena);
             MethodHandle set = symbols.ofVoid("llama_log_set", ADDRESS, ADDRESS);
             set.invokeExact(stub, MemorySegment.NULL);
-            return log;
+            return SHARED;
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

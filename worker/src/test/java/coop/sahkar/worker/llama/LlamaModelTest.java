@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -9,6 +10,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -56,6 +58,22 @@ class LlamaModelTest {
                     .isInstanceOf(StageException.class)
                     .hasMessageContaining("damaged.gguf")
                     .hasMessageContaining("download the file again");
+        }
+    }
+
+    @Test
+    void aLoadFailureNamesItsCauseAfterTheLibraryIsLoadedAgain(@TempDir Path folder)
+            throws Exception {
+        Path broken = folder.resolve("broken.gguf");
+        Files.writeString(
+                broken,
+                Files.readString(TestModels.tiny(), ISO_8859_1).replace("1.ffn_up", "1.ffn_xx"),
+                ISO_8859_1);
+
+        for (LlamaLibrary library :
+                List.of(TestModels.legacy(), LlamaLibrary.legacy(TestModels.CACHE))) {
+            assertThatThrownBy(() -> LlamaModel.load(library, broken, 0))
+                    .hasMessageContaining("blk.1.ffn_up");
         }
     }
 
