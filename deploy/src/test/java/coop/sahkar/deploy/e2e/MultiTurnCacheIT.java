@@ -8,16 +8,15 @@ import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.client.TokenLogprob;
 import coop.sahkar.deploy.lab.speed.MultiTurnBench;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
-import coop.sahkar.worker.stage.StageTimes;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
@@ -44,10 +43,11 @@ class MultiTurnCacheIT {
     /** An upper bound on the tokens that a turn adds, including those of the chat template. */
     private static final int NEW_TOKENS = 60;
 
-    /** A near tie as audits define it: a difference in log probability among the top tokens. */
-    private static final double TIE_MARGIN = 0.5;
-
-    private static final int TIE_LOGPROBS = 5;
+    /**
+     * A third of the model fits only with an 8-bit KV cache. llama.cpp has one attention kernel for
+     * that, so texts are identical whatever the chunk sizes. For F16 it has two.
+     */
+    private static final String WORKER_MEMORY = "34M";
 
     @TempDir private static Path scratch = Path.of("");
     private @Nullable TestPool running;
@@ -55,8 +55,9 @@ class MultiTurnCacheIT {
 
     @BeforeAll
     void start() throws Exception {
-        running = TestPool.withEmbeddedCoordinator(scratch);
-        pool().serve(LAYOUT);
+        running = TestPool.withEmbeddedCoordinator(scratch).withWorkers(WORKER_MEMORY, Map.of());
+        pool().serve(LAYOUT, "--verbose");
+        LAYOUT.workers().forEach(id -> pool().node(id).awaitOutput("its KV cache is 8-bit"));
     }
 
     @AfterAll
@@ -77,37 +78,16 @@ class MultiTurnCacheIT {
         return pool().client(pool().createKey("member" + ++accounts));
     }
 
-    /** The chunks of a long prompt vary, and round differently, so texts may part at a near tie. */
     private void assertSameUncached(MultiTurnBench.Turn turn) {
-        GenerationOptions greedy =
-                GenerationOptions.builder()
-                        .temperature(0)
-                        .maxTokens(turn.completion().usage().completionTokens())
-                        .logprobs(TIE_LOGPROBS)
-                        .build();
-        Completion uncached;
+        MultiTurnBench.Turn uncached;
         try (InferenceClient other = newAccount()) {
-            uncached =
-                    other.complete(InferenceRequest.chat(pool().model(), turn.chat()).with(greedy));
+            uncached = new MultiTurnBench(other, pool().model()).turn(turn.chat());
         }
-        assertThat(uncached.usage().cachedTokens()).isZero();
-        if (uncached.text().equals(turn.text())) {
-            return;
-        }
-        List<String> alternatives = new ArrayList<>();
-        StringBuilder before = new StringBuilder();
-        for (TokenLogprob chosen : uncached.logprobs()) {
-            for (TokenLogprob other : chosen.top()) {
-                if (!other.token().equals(chosen.token())
-                        && chosen.logprob() - other.logprob() < TIE_MARGIN) {
-                    alternatives.add((before + other.token()).stripLeading());
-                }
-            }
-            before.append(chosen.token());
-        }
-        assertThat(alternatives)
-                .as("the near ties of '%s', for '%s'", uncached.text(), turn.text())
-                .anyMatch(turn.text()::startsWith);
+        assertThat(uncached.text()).isEqualTo(turn.text());
+        assertThat(uncached.cachedTokens()).isZero();
+        System.out.printf(
+                "second turn of %d tokens: %.1f ms, %.1f ms uncached%n",
+                turn.promptTokens(), turn.firstTokenMillis(), uncached.firstTokenMillis());
     }
 
     @Test
@@ -129,13 +109,10 @@ class MultiTurnCacheIT {
     @Test
     @Order(2)
     void aPromptReusesThePreviousCompletion() {
-        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(20).build();
-        String prompt = "Tariq and Meera went to the sea. ".repeat(4);
+        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(40).build();
+        String prompt = "Tariq and Meera went to the sea. ".repeat(8);
         Completion first = complete(prompt, greedy);
         Completion next = complete(prompt + first.text() + " Then", greedy);
-        assertThat(next.usage().promptTokens())
-                .as("less than an attention tile, so that all chunks round alike")
-                .isLessThan(StageTimes.TILE_ROWS);
         assertThat(next.usage().cachedTokens())
                 .isGreaterThanOrEqualTo(first.usage().promptTokens())
                 .isLessThan(next.usage().promptTokens());

@@ -20,10 +20,7 @@ record ChunkPlanner(RouteTimes route, int rows, int laterRows, int previousRows,
     /** The sizes that are compared between two powers of two. */
     private static final int SIZES_PER_DOUBLING = 4;
 
-    /**
-     * Chunks below a tile round differently, so they must save at least this. Noise in the
-     * measurements then rarely changes a text.
-     */
+    /** Chunks below a tile round differently, so they must save at least this. */
     private static final long MIN_NARROW_GAIN_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
     private static final double TIE = 1e-6;
