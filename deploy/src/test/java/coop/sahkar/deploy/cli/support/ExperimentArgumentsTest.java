@@ -53,6 +53,18 @@ class ExperimentArgumentsTest {
                 "small.gguf");
     }
 
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "--machines | --machines requires --model and --llama-server, or --emulated-gpu.",
+                "--slow-stage 1 | --slow-stage requires --machines and --emulated-gpu.",
+                "--machines --emulated-gpu --stages 2 --slow-stage 3 | --slow-stage takes a number from 1 to 2."
+            })
+    void theMachinesBenchmarkNamesWhatItLacks(String options, String message) {
+        assertRefused(message, ("bench " + options).split(" ", -1));
+    }
+
     @Test
     void rpcServerRequiresLlamaServer() {
         assertRefused(

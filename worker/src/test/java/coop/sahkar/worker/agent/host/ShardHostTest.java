@@ -283,6 +283,22 @@ class ShardHostTest {
         assertThat(host.selfTestFailure()).isEmpty();
     }
 
+    @Test
+    void aDueSelfTestWaitsForARunningRequestButNotForEver() throws Exception {
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        time.advance(Duration.ofMinutes(10));
+        long startMillis = time.monotonicMillis();
+
+        startGeneration();
+        await().until(() -> {
+            time.advance(Duration.ofSeconds(1));
+            return loader.probes.get() > 1;
+        });
+
+        assertThat(time.monotonicMillis() - startMillis).isGreaterThanOrEqualTo(120_000);
+    }
+
     private void startGeneration() throws Exception {
         List<RouteStage> route =
                 List.of(
