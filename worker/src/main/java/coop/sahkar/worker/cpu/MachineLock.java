@@ -50,6 +50,8 @@ public final class MachineLock implements AutoCloseable {
 
     private Future<?> waiting = CompletableFuture.completedFuture(null);
 
+    private boolean contended;
+
     MachineLock(Path path, Duration maxWait, Time time) throws IOException {
         this.time = time;
         this.file = FileChannel.open(path, CREATE, WRITE, NOFOLLOW_LINKS);
@@ -92,6 +94,7 @@ public final class MachineLock implements AutoCloseable {
         } catch (IOException | OverlappingFileLockException e) {
             return null; // no locks in this file system, or another worker in this process
         }
+        contended = true;
         CompletableFuture<@Nullable FileLock> granted = new CompletableFuture<>();
         waiting = waiter.submit(() -> await(granted));
         Future<?> timeout =
@@ -106,6 +109,11 @@ public final class MachineLock implements AutoCloseable {
             waiting = CompletableFuture.completedFuture(null);
         }
         return turn;
+    }
+
+    /** True once another process has held the lock when this one needed it. */
+    public boolean wasContended() {
+        return contended;
     }
 
     private void await(CompletableFuture<@Nullable FileLock> granted) {

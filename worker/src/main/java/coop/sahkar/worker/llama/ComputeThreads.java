@@ -5,6 +5,7 @@ import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.cpu.MachineLock;
 import coop.sahkar.worker.cpu.ThreadTuner;
+import coop.sahkar.worker.stage.Contention;
 import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
@@ -13,6 +14,7 @@ import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import java.util.function.IntSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -92,12 +94,16 @@ public final class ComputeThreads {
     }
 
     /** Waits for a turn, and calls {@code decode} with the pool attached to its context. */
-    int compute(MemorySegment context, IntSupplier decode) {
+    int compute(MemorySegment context, IntSupplier decode, Consumer<Contention> onTurn) {
         FileLock machineTurn = null;
+        long startNanos = HARDWARE.nanoTime();
         turn.lock();
         try {
             machineTurn = acquireMachine();
-            calls.use(context, pool, tuner.threads(HARDWARE.nanoTime()));
+            long nowNanos = HARDWARE.nanoTime();
+            boolean sharesCores = machineLock != null && machineLock.wasContended();
+            onTurn.accept(new Contention(nowNanos - startNanos, sharesCores));
+            calls.use(context, pool, tuner.threads(nowNanos));
             return threads == 1 ? decode.getAsInt() : measure(decode);
         } finally {
             MachineLock.release(machineTurn);

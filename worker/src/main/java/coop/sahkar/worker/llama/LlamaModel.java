@@ -6,6 +6,7 @@ import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.worker.stage.Contention;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageTimes;
 import java.io.IOException;
@@ -19,6 +20,7 @@ import java.util.Arrays;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.Supplier;
@@ -360,9 +362,13 @@ public final class LlamaModel implements AutoCloseable {
 
     /** Computes a batch in one of this model's contexts, and returns llama.cpp's result code. */
     int decode(MemorySegment context, MemorySegment batch) {
+        return decode(context, batch, _ -> {});
+    }
+
+    int decode(MemorySegment context, MemorySegment batch, Consumer<Contention> onTurn) {
         IntSupplier decode = () -> library.abi().decode(library.contexts(), context, batch);
         ComputeThreads pool = threads;
-        return pool == null ? decode.getAsInt() : pool.compute(context, decode);
+        return pool == null ? decode.getAsInt() : pool.compute(context, decode, onTurn);
     }
 
     /**

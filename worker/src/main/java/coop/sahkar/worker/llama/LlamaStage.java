@@ -6,6 +6,7 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Contention;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvCacheFullException;
@@ -72,6 +73,8 @@ public final class LlamaStage implements Stage {
 
     /** The image rows among them. */
     private final ImageSpans[] images;
+
+    private Contention contention = Contention.NONE;
 
     private LlamaStage(LlamaModel model, Span span, int blockCount, StageOptions options)
             throws StageException {
@@ -370,6 +373,11 @@ public final class LlamaStage implements Stage {
     }
 
     @Override
+    public Contention contention() {
+        return contention;
+    }
+
+    @Override
     public boolean needsCheckpoints() {
         return recurrent() || window.isBounded();
     }
@@ -395,7 +403,7 @@ public final class LlamaStage implements Stage {
 
     private int decode(MemorySegment nativeBatch, long hiddenBytes) {
         tap.arm(hiddenBytes);
-        return model.decode(context, nativeBatch);
+        return model.decode(context, nativeBatch, met -> contention = met);
     }
 
     /**

@@ -51,6 +51,11 @@ public interface Stage extends AutoCloseable {
         return false;
     }
 
+    /** The contention of the last batch. */
+    default Contention contention() {
+        return Contention.NONE;
+    }
+
     /**
      * Computes all rows as one batch and appends them to the KV cache. The rows of a sequence must
      * continue it without a gap.

@@ -44,8 +44,10 @@ class MachineLockTest {
             assertThat(output.lines().anyMatch("true"::equals)).isTrue();
             try (MachineLock impatient =
                     new MachineLock(file, Duration.ofMillis(1), Time.system())) {
+                assertThat(impatient.wasContended()).isFalse();
                 assertThat(impatient.acquire()).isNull();
                 assertThat(impatient.acquire()).isNull();
+                assertThat(impatient.wasContended()).isTrue();
             }
 
             try (MachineLock patient = new MachineLock(file, FOREVER, Time.system())) {

@@ -29,6 +29,8 @@ public final class FakeStage extends ArithmeticStage {
     /** Returns the drafts from a position on; null for a stage without multi-token prediction. */
     public @Nullable IntFunction<MtpDrafts> mtp;
 
+    public Contention contention = Contention.NONE;
+
     private int[] positions = {};
 
     /** Whether it takes one sequence per batch and no draft trees, as with separate KV caches. */
@@ -194,6 +196,11 @@ public final class FakeStage extends ArithmeticStage {
     @Override
     public MtpDrafts predict(int row, int token, int count) {
         return Objects.requireNonNull(mtp).apply(positions[row] + 2);
+    }
+
+    @Override
+    public Contention contention() {
+        return contention;
     }
 
     @Override

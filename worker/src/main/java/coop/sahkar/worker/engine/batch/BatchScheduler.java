@@ -36,6 +36,7 @@ public final class BatchScheduler {
     /** The most rows with logits at the end of a prompt: its last token and drafts. */
     private static final int STEP_ROWS = 1 + Limits.MAX_DRAFTS;
 
+    private final Stage stage;
     private final StageShape shape;
     private final BatchSizer sizer;
     private final BatchInput rows;
@@ -56,6 +57,7 @@ public final class BatchScheduler {
     private int overtakingRows;
 
     public BatchScheduler(Stage stage, BatchSizer sizer, BatchInput rows) {
+        this.stage = stage;
         this.shape = stage.shape();
         this.recurrent = stage.recurrent();
         this.mixesSequences = stage.mixesSequences();
@@ -81,6 +83,7 @@ public final class BatchScheduler {
         this.nowNanos = nowNanos;
         ready.removeIf(session -> waitingRows(session) == 0);
         if (pacer.isPaused(nowNanos)
+                && all.stream().noneMatch(StageSession::isPastPrompt)
                 && ready.stream()
                         .noneMatch(session ->
                                 isPrefilling(session) && sizer.chatNanos(session, all) > 0)) {
@@ -109,7 +112,7 @@ public final class BatchScheduler {
     private static boolean isPaced(StageSession session) {
         HeadGeneration generation = session.generation();
         return generation != null
-                && (!isShort(session) || generation.uncachedRows() > SHORT_PROMPT_ROWS);
+                && (!isShort(session) || generation.uncachedRows() > shortRows(session));
     }
 
     /**
@@ -226,14 +229,19 @@ public final class BatchScheduler {
 
     /** Records how long a batch took. */
     public void onComputed(
-            ScheduledBatch batch, List<StageSession> all, long nanos, long doneNanos) {
+            ScheduledBatch batch, List<StageSession> all, long elapsedNanos, long doneNanos) {
         lastBatchAtNanos = doneNanos;
-        sizer.onComputed(rows, nanos);
+        // The wait for another stage's chunk says nothing about the next batch.
+        long nanos = elapsedNanos - stage.contention().waitedNanos();
+        sizer.onComputed(rows, nanos, stage.contention().sharesCores());
         for (BatchSlice slice : batch.slices()) {
             StageSession session = slice.session();
             session.markRowsComputed(doneNanos);
             HeadGeneration generation = session.generation();
-            if (generation != null && slice.chunkEnd() == slice.endPosition() && isPaced(session)) {
+            // Short prompts delay chats too, but must not keep the long ones paused for ever.
+            if (generation != null
+                    && slice.chunkEnd() == slice.endPosition()
+                    && (isPaced(session) || overtakingRows < SHORT_PROMPT_ROWS)) {
                 pacer.onChunk(
                         sizer.cycle(session, generation.lastChunkRows(), all), nanos, doneNanos);
             }
@@ -338,8 +346,12 @@ public final class BatchScheduler {
     }
 
     private static boolean isShort(StageSession session) {
-        int maxRows = hasLongContext(session) ? TILE_ROWS : SHORT_PROMPT_ROWS;
-        return !session.profile().background() && session.remainingPromptRows() <= maxRows;
+        return !session.profile().background()
+                && session.remainingPromptRows() <= shortRows(session);
+    }
+
+    private static int shortRows(StageSession session) {
+        return hasLongContext(session) ? TILE_ROWS : SHORT_PROMPT_ROWS;
     }
 
     private static boolean hasLongContext(StageSession session) {

@@ -36,15 +36,11 @@ final class PrefillPacer {
         static Cycle of(RouteTimes route, int rows, double chatNanos) {
             double chunk = route.bottleneckNanos(rows);
             if (chatNanos == 0) {
-                double bearable =
-                        Math.max(
-                                (double) MAX_ARRIVAL_WAIT_NANOS,
-                                route.bottleneckNanos(2 * StageTimes.TILE_ROWS));
                 return new Cycle(
                         Double.POSITIVE_INFINITY,
                         chunk,
                         0,
-                        Math.sqrt(Math.max(1, chunk / bearable)));
+                        Math.sqrt(Math.max(1, chunk / bearableNanos(route))));
             }
             double roundTrip = route.roundTripNanos(rows);
             double token =
@@ -63,6 +59,15 @@ final class PrefillPacer {
             double drain = roundTrip - chunk;
             double pause = drain + (burst + drain) * deficit / (1 - CHAT_SHARE);
             return new Cycle(chunks, chunk, pause, slowdown * (burst + pause) / burst);
+        }
+
+        /** On shared cores, a chunk also holds up chats of which the head knows nothing. */
+        private static double bearableNanos(RouteTimes route) {
+            return route.sharingCores().isEmpty()
+                    ? Math.max(
+                            (double) MAX_ARRIVAL_WAIT_NANOS,
+                            route.bottleneckNanos(2 * StageTimes.TILE_ROWS))
+                    : route.bottleneckNanos(StageTimes.TILE_ROWS);
         }
     }
 
@@ -87,10 +92,12 @@ final class PrefillPacer {
                         Math.max(backlogNanos - elapsed, (double) -headNanos) + cycle.chunkNanos);
         lastChunkAtNanos = nowNanos;
         chunks = cycle.pauseNanos == 0 ? 0 : chunks + 1;
-        pauseNanos = 0;
+        pauseNanos = Math.max(0, pauseNanos - elapsed); // a short prompt may pass during a pause
         if (chunks >= cycle.chunks) {
             chunks = 0;
-            pauseNanos = Math.min((double) MAX_PAUSE_NANOS, backlogNanos + cycle.pauseNanos);
+            pauseNanos =
+                    Math.clamp(
+                            backlogNanos + cycle.pauseNanos, pauseNanos, (double) MAX_PAUSE_NANOS);
         }
     }
 

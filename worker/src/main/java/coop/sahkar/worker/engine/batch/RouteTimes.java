@@ -2,28 +2,31 @@ package coop.sahkar.worker.engine.batch;
 
 import coop.sahkar.worker.stage.HopCost;
 import java.util.List;
+import java.util.Set;
 
 /**
  * The time that rows take on a route, as a pipeline of stages and links. Pure.
  *
  * @param depth the context depth of the rows
+ * @param sharingCores the indexes of the stages that take turns on one machine's cores
  */
-record RouteTimes(List<HopCost> hops, double depth) {
+record RouteTimes(List<HopCost> hops, double depth, Set<Integer> sharingCores) {
     /** Measurements cannot tell smaller gains apart. */
     static final double MIN_GAIN = 1.01;
 
     private static final int MAX_CHUNKS_IN_FLIGHT = 256;
 
-    /** Returns the time for which a batch occupies the slowest stage or link. */
+    /** Returns the time for which a batch occupies the slowest machine or link. */
     double bottleneckNanos(int rows) {
         double nanos = 1;
-        for (HopCost hop : hops) {
-            nanos =
-                    Math.max(
-                            nanos,
-                            Math.max(hop.times().nanos(rows, depth), rows * hop.linkRowNanos()));
+        double sharedNanos = 0;
+        for (int i = 0; i < hops.size(); i++) {
+            HopCost hop = hops.get(i);
+            double stageNanos = hop.times().nanos(rows, depth);
+            sharedNanos += sharingCores.contains(i) ? stageNanos : 0;
+            nanos = Math.max(nanos, Math.max(stageNanos, rows * hop.linkRowNanos()));
         }
-        return nanos;
+        return Math.max(nanos, sharedNanos);
     }
 
     /** Returns the time that a batch takes round an idle ring. */
@@ -48,6 +51,9 @@ record RouteTimes(List<HopCost> hops, double depth) {
 
     /** Returns how many chunks keep the bottleneck busy, with one more for jitter. */
     int chunksInFlight(int rows) {
+        if (hops.size() > 1 && sharingCores.size() == hops.size()) {
+            return 1; // nothing overlaps, and new requests would wait for every further chunk
+        }
         return Math.clamp(
                 (long) Math.ceil(roundTripNanos(rows) / bottleneckNanos(rows)) + 1,
                 2,

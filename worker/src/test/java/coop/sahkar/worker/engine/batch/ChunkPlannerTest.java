@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -22,7 +23,9 @@ class ChunkPlannerTest {
 
     private static RouteTimes route(StageTimes times, int stages, int creditRows, int depth) {
         return new RouteTimes(
-                Collections.nCopies(stages, new HopCost(times, 0, 0, creditRows, false)), depth);
+                Collections.nCopies(stages, new HopCost(times, 0, 0, creditRows, false)),
+                depth,
+                Set.of());
     }
 
     private static List<Integer> chunks(RouteTimes route, int rows, double chatNanos) {
@@ -52,6 +55,17 @@ class ChunkPlannerTest {
     @Test
     void aShortPromptIsDividedAmongCpus() {
         assertThat(chunks(route(CPU, 3, 512, 30), 60, 0)).hasSizeGreaterThan(2);
+    }
+
+    @Test
+    void stagesOnTheSameCoresGainNothingFromSeveralBatches() {
+        RouteTimes apart = route(CPU, 3, 512, 30);
+        RouteTimes shared = new RouteTimes(apart.hops(), 30, Set.of(0, 1, 2));
+
+        assertThat(apart.decodeRows(12)).isEqualTo(4);
+        assertThat(shared.decodeRows(12)).isEqualTo(12);
+        assertThat(chunks(shared, 60, 0)).containsExactly(60);
+        assertThat(shared.chunksInFlight(64)).isOne();
     }
 
     @Test
@@ -101,6 +115,7 @@ class ChunkPlannerTest {
             pacer.onChunk(cycle, 0, 0);
         }
 
+        pacer.onChunk(cycle, 0, MILLIS); // of a short prompt
         pacer.onNoneDecoding(700 * MILLIS);
         assertThat(pacer.isPaused(1_000 * MILLIS)).isTrue();
         pacer.onNoneDecoding(1_000 * MILLIS);
