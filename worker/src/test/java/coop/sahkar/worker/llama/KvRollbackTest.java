@@ -161,7 +161,9 @@ class KvRollbackTest {
             try (OffloadedKv kv = Objects.requireNonNull(stage.offload(0, disk.kvDisk()))) {
                 for (int wanted : new int[] {length - 1, part - 3}) {
                     assertThat(stage.restore(kv, 1, wanted)).isTrue();
-                    assertThat(stage.truncate(1, length)).isBetween(wanted, wanted + 3);
+                    // Whole parts return, and a separate cache is one part.
+                    int needed = model.needsSeparateCaches() ? length : wanted;
+                    assertThat(stage.truncate(1, length)).isBetween(needed, needed + 3);
                     stage.truncate(1, wanted);
                     assertThat(feedInBatches(stage, rows, 1, wanted, length))
                             .containsExactly(expected, within(0.02f));
