@@ -106,7 +106,9 @@ public final class ShardHost implements AutoCloseable {
         this.ports = ports;
         this.fetcher = fetcher;
         this.time = time;
-        this.machine = new ShardStateMachine(options.drainMillis(), options.retry(), random);
+        this.machine =
+                new ShardStateMachine(
+                        options.drainMillis(), options.retry(), random, options.gpuBytes());
         this.executor = time.newScheduler("shard-host");
         Executor reconciling =
                 change ->

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
@@ -222,6 +223,7 @@ public final class ShardStateMachine {
     }
 
     private final long drainMillis;
+    private final LongSupplier gpuBytes;
     private final Backoff retry;
     private final RandomGenerator random;
     private final Map<ShardKey, Shard> shards = new TreeMap<>();
@@ -242,6 +244,13 @@ public final class ShardStateMachine {
      * @param random the source of the backoff's jitter
      */
     public ShardStateMachine(long drainMillis, Backoff retry, RandomGenerator random) {
+        this(drainMillis, retry, random, () -> 0);
+    }
+
+    /** The same for a worker that has {@code gpuBytes} of its lent memory on GPUs. */
+    ShardStateMachine(
+            long drainMillis, Backoff retry, RandomGenerator random, LongSupplier gpuBytes) {
+        this.gpuBytes = gpuBytes;
         this.drainMillis = drainMillis;
         this.retry = retry;
         this.random = random;
@@ -378,7 +387,13 @@ public final class ShardStateMachine {
         for (int round = 0; round < MAX_RECONCILE_ROUNDS; round++) {
             List<ObservedShard> observed = shards.values().stream().map(Shard::observed).toList();
             List<Action> actions =
-                    Reconciler.next(target(), observed, lentBytes, draftBytes, nowMillis);
+                    Reconciler.next(
+                            target(),
+                            observed,
+                            lentBytes,
+                            gpuBytes.getAsLong(),
+                            draftBytes,
+                            nowMillis);
             if (actions.isEmpty()) {
                 return;
             }

@@ -20,6 +20,7 @@ public final class Reconciler {
     private final Map<ShardKey, DesiredShard> desired = new TreeMap<>();
     private final Map<ShardKey, ObservedShard> observed = new TreeMap<>();
     private final long lentBytes;
+    private final long gpuBytes;
     private final long draftBytes;
     private final long nowMillis;
     private long freeBytes;
@@ -28,11 +29,13 @@ public final class Reconciler {
             DesiredState desired,
             List<ObservedShard> observed,
             long lentBytes,
+            long gpuBytes,
             long draftBytes,
             long nowMillis) {
         desired.shards().forEach(shard -> this.desired.putIfAbsent(shard.key(), shard));
         observed.forEach(shard -> this.observed.put(shard.key(), shard));
         this.lentBytes = lentBytes;
+        this.gpuBytes = gpuBytes;
         this.draftBytes = draftBytes;
         this.nowMillis = nowMillis;
         this.freeBytes =
@@ -48,15 +51,18 @@ public final class Reconciler {
      * Returns the actions to apply now, in order.
      *
      * @param lentBytes memory that the donor lends
+     * @param gpuBytes the part of it that is on GPUs
      * @param draftBytes the part of it that draft models hold, and give up for a fetched shard
      */
     public static List<Action> next(
             DesiredState desired,
             List<ObservedShard> observed,
             long lentBytes,
+            long gpuBytes,
             long draftBytes,
             long nowMillis) {
-        return new Reconciler(desired, observed, lentBytes, draftBytes, nowMillis).actions();
+        return new Reconciler(desired, observed, lentBytes, gpuBytes, draftBytes, nowMillis)
+                .actions();
     }
 
     private List<Action> actions() {
@@ -114,6 +120,10 @@ public final class Reconciler {
     }
 
     private void load(ObservedShard shard, List<Action> actions) {
+        boolean exceedsGpu = gpuBytes > 0 && lentBytes - freeBytes + shard.memoryBytes() > gpuBytes;
+        if (exceedsGpu && reclaimableBytes() > 0) {
+            return; // layers that find the GPU full would stay in RAM
+        }
         if (shard.memoryBytes() <= freeBytes) {
             freeBytes -= shard.memoryBytes();
             actions.add(new Action.Load(shard.key()));

@@ -34,7 +34,7 @@ class ReconcilerTest {
     }
 
     private static List<Action> next(DesiredState desired, ObservedShard... observed) {
-        return Reconciler.next(desired, List.of(observed), LENT, 0, NOW);
+        return Reconciler.next(desired, List.of(observed), LENT, 0, 0, NOW);
     }
 
     /**
@@ -145,5 +145,17 @@ class ReconcilerTest {
         assertThat(newer.newest(older)).isSameAs(newer);
         assertThat(older.newest(newer)).isSameAs(newer);
         assertThat(newer.newest(same)).isSameAs(same);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, Load", "50, ''", "60, Load"})
+    void aShardWaitsForTheGpuMemoryOfADrainingOne(long gpuMegabytes, String actions) {
+        List<ObservedShard> shards =
+                List.of(
+                        observedShard(A, ShardPhase.DRAINING, 40),
+                        observedShard(B, ShardPhase.FETCHED, 20));
+
+        assertThat(names(Reconciler.next(want(B), shards, LENT, gpuMegabytes * 1_000_000, 0, NOW)))
+                .isEqualTo(actions);
     }
 }
