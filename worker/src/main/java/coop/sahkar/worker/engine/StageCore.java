@@ -26,6 +26,7 @@ import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageMetrics;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.Chunk;
+import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.head.RerouteResult;
@@ -771,6 +772,11 @@ public final class StageCore {
         if (generation.isDone()) {
             meter.drafts.addAndGet(generation.drafts());
             meter.draftsAccepted.addAndGet(generation.draftsAccepted());
+            GenerationEnd end = generation.end();
+            if (end != null && !session.profile().standby()) {
+                int cached = Math.min(end.reusedTokens(), end.promptTokens());
+                meter.recordTurn(cached, end.promptTokens() - cached, end.completionTokens());
+            }
             endEverywhere(session);
             return;
         }

@@ -95,6 +95,7 @@ public final class HeadGeneration {
 
     private boolean leaving;
     private boolean done;
+    private @Nullable GenerationEnd end;
     private boolean failed;
 
     /** Whether a stage may have computed wrong values, which must not be cached. */
@@ -589,6 +590,11 @@ public final class HeadGeneration {
     private record PendingDelta(
             int position, int[] tokens, String text, List<TokenLogprob> logprobs) {}
 
+    /** Returns how it has finished; null while it runs, and if it failed or was cancelled. */
+    public @Nullable GenerationEnd end() {
+        return end;
+    }
+
     private void append(int token) {
         if (known == tokens.length) {
             tokens = Arrays.copyOf(tokens, known + Math.max(16, known / 2));
@@ -608,7 +614,7 @@ public final class HeadGeneration {
         long firstTokenMicros =
                 sawToken ? TimeUnit.NANOSECONDS.toMicros(firstTokenNanos - startedNanos) : 0;
         long decodeMicros = TimeUnit.NANOSECONDS.toMicros(lastTokenNanos - firstTokenNanos);
-        sink.onFinished(
+        end =
                 new GenerationEnd(
                         lengthLimited,
                         promptLength,
@@ -618,7 +624,8 @@ public final class HeadGeneration {
                         reused,
                         drafter.sentTotal(),
                         drafter.acceptedTotal(),
-                        assembler.matchedStop()));
+                        assembler.matchedStop());
+        sink.onFinished(end);
     }
 
     private void reportPrefill(int position) {

@@ -63,7 +63,11 @@ public record ShardStatus(
                     .setRowsAgain(stats.rowsRecomputed())
                     .setResting(stats.cachedSessions())
                     .setRestingCells(stats.cachedCells())
-                    .setRowsReused(stats.rowsReused());
+                    .setRowsReused(stats.rowsReused())
+                    .setTurns(stats.turns().count())
+                    .setTurnCachedTokens(stats.turns().cachedTokens())
+                    .setTurnPromptTokens(stats.turns().promptTokens())
+                    .setTurnResponseTokens(stats.turns().responseTokens());
             if (stats.times() != null) {
                 report.setBatchTimes(CostAdapter.toWire(stats.times()));
             }

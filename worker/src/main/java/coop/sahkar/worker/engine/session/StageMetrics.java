@@ -62,6 +62,7 @@ public final class StageMetrics {
     final AtomicInteger cachedCells = new AtomicInteger();
     final AtomicLong cachedBytes = new AtomicLong();
 
+    private volatile StageStats.Turns turns = new StageStats.Turns(0, 0, 0, 0);
     private final EngineLimits limits;
     private final AtomicLong rows = new AtomicLong();
     private final AtomicLong batches = new AtomicLong();
@@ -283,7 +284,8 @@ public final class StageMetrics {
                 drafts.get(),
                 draftsAccepted.get(),
                 preemptions.get(),
-                times);
+                times,
+                turns);
     }
 
     private void recordDecode(long nowNanos, long nanos) {
@@ -298,5 +300,16 @@ public final class StageMetrics {
                         ? new Interval(nowNanos + INTERVAL_NANOS, 1, nanos)
                         : new Interval(
                                 running.endNanos, running.batches + 1, running.nanos + nanos);
+    }
+
+    /** Counts a finished response. Called only by the stage's thread. */
+    public void recordTurn(int cachedTokens, int promptTokens, int responseTokens) {
+        StageStats.Turns old = turns;
+        turns =
+                new StageStats.Turns(
+                        old.count() + 1,
+                        old.cachedTokens() + cachedTokens,
+                        old.promptTokens() + promptTokens,
+                        old.responseTokens() + responseTokens);
     }
 }

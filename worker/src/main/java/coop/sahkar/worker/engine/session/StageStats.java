@@ -39,6 +39,7 @@ import org.jspecify.annotations.Nullable;
  * @param draftsAccepted draft tokens accepted; each saved one round trip
  * @param preemptions sessions that were paused because the KV cache was full
  * @param times what batches cost; null before the first, and for an encoder
+ * @param turns the responses that this head has finished
  */
 public record StageStats(
         int kvCells,
@@ -71,4 +72,9 @@ public record StageStats(
         long drafts,
         long draftsAccepted,
         long preemptions,
-        @Nullable StageTimes times) {}
+        @Nullable StageTimes times,
+        Turns turns) {
+
+    /** The totals of finished responses; {@code promptTokens} excludes the cached ones. */
+    public record Turns(long count, long cachedTokens, long promptTokens, long responseTokens) {}
+}
