@@ -1,0 +1,80 @@
+package coop.sahkar.coordinator.cost;
+
+import java.util.List;
+
+/**
+ * The time of a turn on a ring of stages. A generated token passes one stage after another, while
+ * the chunks of a prompt overlap, so that the slowest machine or link sets their pace.
+ *
+ * @param width the values in a row
+ */
+public record Pipeline(List<Stage> stages, int width) {
+
+    /** Serialization and the wait for a batch. */
+    public static final long HOP_NANOS = 500_000;
+
+    /** A link with less latency counts as local, so that scheduling noise moves no shard. */
+    public static final long LOCAL_MICROS = 5_000;
+
+    /** Workers report no bandwidth: a local link counts as 1 Gbit/s, and others as 20 Mbit/s. */
+    private static final double LOCAL_NANOS_PER_BYTE = 8;
+
+    private static final double UPLINK_NANOS_PER_BYTE = 400;
+
+    /** Hidden states travel as Q8_0. */
+    private static final double BYTES_PER_VALUE = 34.0 / 32;
+
+    private static final int MIN_CHUNK_ROWS = 64;
+
+    /** A stage, and the latency to the next one: 0 if the two take turns on one machine. */
+    public record Stage(StageTime time, long linkMicros) {}
+
+    /** Returns the time that a token takes over a link with this latency. */
+    public static double hopNanos(long micros, int width) {
+        return HOP_NANOS + (micros < LOCAL_MICROS ? 0 : 1e3 * micros + rowNanos(micros, width));
+    }
+
+    private static double rowNanos(long micros, int width) {
+        double perByte = micros < LOCAL_MICROS ? LOCAL_NANOS_PER_BYTE : UPLINK_NANOS_PER_BYTE;
+        return BYTES_PER_VALUE * width * perByte;
+    }
+
+    /** Returns the time of a turn. */
+    public double nanos(Turn turn) {
+        return promptNanos(turn.promptTokens()) + turn.responseTokens() * tokenNanos();
+    }
+
+    /** Returns the round trip of a generated token. */
+    public double tokenNanos() {
+        double nanos = 0;
+        for (Stage stage : stages) {
+            nanos += stage.time.decode();
+            nanos += stages.size() == 1 ? 0 : hopNanos(stage.linkMicros, width);
+        }
+        return nanos;
+    }
+
+    /** Returns the time of a prompt, in the best size of chunks. */
+    public double promptNanos(int rows) {
+        double best = rows == 0 ? 0 : promptNanos(rows, 1);
+        for (long chunk = MIN_CHUNK_ROWS; chunk < rows; chunk *= 2) {
+            best = Math.min(best, promptNanos((int) chunk, (double) rows / chunk));
+        }
+        return best;
+    }
+
+    private double promptNanos(int chunkRows, double chunks) {
+        double first = 0;
+        double slowest = 0;
+        double machine = 0;
+        for (int i = 0; i < stages.size(); i++) {
+            Stage stage = stages.get(i);
+            double compute = stage.time.prefill(chunkRows);
+            double link = i + 1 < stages.size() ? chunkRows * rowNanos(stage.linkMicros, width) : 0;
+            first += compute + link;
+            slowest = Math.max(slowest, Math.max(machine + compute, link));
+            machine = stage.linkMicros == 0 ? machine + compute : 0;
+        }
+        return first + (chunks - 1) * slowest;
+    }
+}
