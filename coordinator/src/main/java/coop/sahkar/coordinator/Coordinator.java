@@ -166,7 +166,16 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.log = log;
         this.gateways = new GatewayAddresses(id, options.advertised(), log);
         this.relay = RelayComponents.of(id, gateways, log, liveness, random, unixMillis, time);
-        this.placement = new PlacementLoop(log, liveness, relay.monitor(), latencies, time);
+        SavedWaits waits = new SavedWaits(directory.waits());
+        this.placement =
+                new PlacementLoop(
+                        log,
+                        liveness,
+                        relay.monitor(),
+                        latencies,
+                        waits.read(),
+                        waits::write,
+                        time);
 
         this.tickets = new TicketVerifier(log, unixMillis);
         this.sealer = signer;
@@ -276,6 +285,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 modelFaults,
                 routes.outcome(),
                 placement::shortContexts,
+                placement::moves,
                 time::unixMillis,
                 relay.manager()::relayedBytes);
     }

@@ -269,6 +269,11 @@ public final class ModelFits implements AutoCloseable {
                         ? forecast.missingBytes()
                         : Math.min(forecast.missingBytes(), required - capacity.lentBytes());
         ModelFit.Builder fit = model.describe(wanted);
+        if (forecast.turn() != null) {
+            fit.setTurnPromptTokens(forecast.turn().promptTokens())
+                    .setTurnResponseTokens(forecast.turn().responseTokens())
+                    .setTurnSeconds(forecast.turnSeconds());
+        }
         // The figures must add up, and a plan may need less than a typical split does.
         long available = capacity.lentBytes() - capacity.pinnedBytes(model.name());
         return fit.setNeededBytes(Math.min(fit.getNeededBytes(), available + missing))

@@ -8,8 +8,9 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.placement.ContextLimits;
+import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacedMemory;
-import coop.sahkar.coordinator.placement.Plan.ShortContext;
+import coop.sahkar.coordinator.placement.Target.ShortContext;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
@@ -42,6 +43,7 @@ import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -71,6 +73,7 @@ public final class PoolStatusView {
     private final ModelFaults modelFaults;
     private final PlanOutcome plan;
     private final Supplier<Map<String, ShortContext>> shortContexts;
+    private final Supplier<Map<String, Move>> moves;
     private final LongSupplier unixMillis;
     private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
@@ -97,6 +100,7 @@ public final class PoolStatusView {
             ModelFaults modelFaults,
             PlanOutcome plan,
             Supplier<Map<String, ShortContext>> shortContexts,
+            Supplier<Map<String, Move>> moves,
             LongSupplier unixMillis,
             ToLongFunction<String> relayedBytes) {
         this.coordinatorId = coordinatorId;
@@ -109,6 +113,7 @@ public final class PoolStatusView {
         this.modelFaults = modelFaults;
         this.plan = plan;
         this.shortContexts = shortContexts;
+        this.moves = moves;
         this.unixMillis = unixMillis;
         this.relayedBytes = relayedBytes;
     }
@@ -332,6 +337,14 @@ public final class PoolStatusView {
         Readiness readiness = availability.readiness();
         ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
         copies.apply(model.id()).ifPresent(coverage::setCopy);
+        Move move = moves.get().get(model.id());
+        if (move != null) {
+            long left = Math.max(1, move.deadlineMillis() - unixMillis.getAsLong());
+            coverage.getMoveBuilder()
+                    .setGoal(move.goal().name().toLowerCase(Locale.ROOT))
+                    .setState(move.state().name().toLowerCase(Locale.ROOT))
+                    .setMaxWaitMillis(move.deadlineMillis() == 0 ? 0 : left);
+        }
         MarkedText explanation = readiness.explanation().named(state::machineName);
         return coverage.setModelId(model.id())
                 .setBlockCount(model.manifest().blockCount())

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
@@ -9,6 +10,7 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.BatchTimes;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
@@ -16,6 +18,7 @@ import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerReport;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** Validates workers' messages and converts them to and from the coordinator's types. */
 final class WorkerAdapter {
@@ -26,6 +29,8 @@ final class WorkerAdapter {
     private static final int MAX_MESSAGE_CHARS = 500;
 
     private static final int MAX_MODEL_ID_LENGTH = Limits.MAX_MODEL_NAME + 65;
+
+    private static final double MAX_TERM_NANOS = 60e9;
 
     private WorkerAdapter() {}
 
@@ -154,7 +159,34 @@ final class WorkerAdapter {
                         shard.getRowsReused()),
                 new ShardStatus.Draft(shard.getDraftModel(), truncate(shard.getDraftProblem())),
                 new ShardStatus.Projector(
-                        shard.getEncodesImages(), truncate(shard.getProjectorProblem())));
+                        shard.getEncodesImages(), truncate(shard.getProjectorProblem())),
+                stageTime(shard.getBatchTimes()),
+                new ShardStatus.TurnCounts(
+                        shard.getTurns(),
+                        shard.getTurnCachedTokens(),
+                        shard.getTurnPromptTokens(),
+                        shard.getTurnResponseTokens()));
+    }
+
+    /** Until it has measured both kinds of batches, a worker repeats one kind's terms. */
+    private static @Nullable StageTime stageTime(BatchTimes times) {
+        BatchTimes.Terms narrow = times.getNarrow();
+        BatchTimes.Terms wide = times.getWide();
+        if (!times.getMeasured() || narrow.getRowNanos() == wide.getRowNanos()) {
+            return null;
+        }
+        return new StageTime(
+                Math.max(1, nanos(narrow.getBatchNanos()) + nanos(narrow.getRowNanos())),
+                nanos(narrow.getAttentionNanos()),
+                nanos(wide.getBatchNanos()),
+                nanos(wide.getRowNanos()),
+                nanos(wide.getAttentionNanos()),
+                Math.max(1, times.getMaxRows()));
+    }
+
+    /** A reported time counts as between 0 and a minute, even if it is not a number. */
+    private static double nanos(float reported) {
+        return reported > 0 ? Math.min(reported, MAX_TERM_NANOS) : 0;
     }
 
     private static String truncate(String message) {

@@ -28,11 +28,23 @@ public final class LatencyTable {
     /** Assumed for a worker without measurements; about half a continent. */
     static final int DEFAULT_MEDIAN_MICROS = 10_000;
 
+    private static final long FLOOR_PERIOD_MILLIS = 10 * 60_000;
+
     private final Map<String, Row> rows = new ConcurrentHashMap<>();
+
+    /** A link's lowest latency in one period, and in the period before. */
+    private record Floor(long period, int micros, int earlierMicros) {
+        Floor plus(Floor sample) {
+            return sample.period == period
+                    ? new Floor(period, Math.min(micros, sample.micros), earlierMicros)
+                    : new Floor(sample.period, sample.micros, micros);
+        }
+    }
 
     private record Row(
             SortedMap<String, Integer> micros,
             Map<String, Integer> kinds,
+            Map<String, Floor> floors,
             int medianMicros,
             long atMillis) {
         boolean isFresh(long nowMillis) {
@@ -65,9 +77,23 @@ public final class LatencyTable {
                     "a worker reported latencies to %d peers; the maximum is %d"
                             .formatted(micros.size(), Limits.MAX_MEASURED_PEERS));
         }
+        Row previous = rows.get(workerId);
+        Map<String, Floor> floors = new TreeMap<>(previous == null ? Map.of() : previous.floors());
+        floors.keySet().removeIf(peer -> micros.getOrDefault(peer, UNREACHABLE) == UNREACHABLE);
+        long period = Math.floorDiv(nowMillis, FLOOR_PERIOD_MILLIS);
+        micros.forEach((peer, value) -> {
+            if (value != UNREACHABLE) {
+                floors.merge(peer, new Floor(period, value, value), Floor::plus);
+            }
+        });
         rows.put(
                 workerId,
-                new Row(new TreeMap<>(micros), Map.copyOf(kinds), median(micros), nowMillis));
+                new Row(
+                        new TreeMap<>(micros),
+                        Map.copyOf(kinds),
+                        floors,
+                        median(micros),
+                        nowMillis));
     }
 
     /** Drops a worker's measurements when its control stream ends. */
@@ -114,6 +140,15 @@ public final class LatencyTable {
                 (long) medianOrDefault(fromRow, nowMillis) + medianOrDefault(toRow, nowMillis),
                 false,
                 true);
+    }
+
+    /** Returns a link's lowest latency in the last 10 to 20 minutes, which no short load raises. */
+    public long steadyMicros(String from, String to, long nowMillis) {
+        Row row = rows.get(from);
+        Floor floor = row == null ? null : row.floors().get(to);
+        return floor == null
+                ? between(from, to, nowMillis).micros()
+                : Math.min(floor.micros(), floor.earlierMicros());
     }
 
     private static @Nullable Integer measurement(@Nullable Row row, String to, long nowMillis) {

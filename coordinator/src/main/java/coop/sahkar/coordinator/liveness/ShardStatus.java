@@ -1,6 +1,8 @@
 package coop.sahkar.coordinator.liveness;
 
+import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.proto.Span;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A shard's status from its worker's last report.
@@ -22,6 +24,8 @@ import coop.sahkar.proto.Span;
  * @param prefixCache prefix cache usage
  * @param draft the draft model loaded with it
  * @param projector the projector loaded with it
+ * @param batchTimes its batches' times at a depth of one position; null if not reported
+ * @param turns the responses that it has finished as a head
  */
 public record ShardStatus(
         String modelId,
@@ -40,7 +44,18 @@ public record ShardStatus(
         RepairStats repairStats,
         PrefixCacheStats prefixCache,
         Draft draft,
-        Projector projector) {
+        Projector projector,
+        @Nullable StageTime batchTimes,
+        TurnCounts turns) {
+
+    /** Fewer positions are quickly recomputed. */
+    private static final int LONG_CHAT_POSITIONS = 4096;
+
+    /** Totals since the shard was loaded; {@code promptTokens} excludes the cached ones. */
+    public record TurnCounts(
+            long turns, long cachedTokens, long promptTokens, long responseTokens) {
+        public static final TurnCounts NONE = new TurnCounts(0, 0, 0, 0);
+    }
 
     /**
      * The cost of route repairs since the shard was loaded.
@@ -126,5 +141,17 @@ public record ShardStatus(
     /** The positions that sessions reserve, and those of cached prefixes. */
     public long occupiedPositions() {
         return (long) kvReserved + prefixCache.cells();
+    }
+
+    /** Reserved cells count: a turn that has just ended is cached only in the next report. */
+    public boolean holdsLongChat() {
+        return occupiedPositions() >= LONG_CHAT_POSITIONS;
+    }
+
+    /** Returns its batch times; from an older worker, only a token's time. Null without either. */
+    public @Nullable StageTime measuredTime() {
+        return batchTimes != null || timings.soloDecodeMicros() == 0
+                ? batchTimes
+                : new StageTime(1e3 * timings.soloDecodeMicros(), 0, 0, 0, 0, 0);
     }
 }

@@ -1,26 +1,32 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.placement.PlanModel.Absence;
+import coop.sahkar.coordinator.placement.WaitStarts.Kind;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
 import java.util.TreeMap;
-import java.util.stream.Stream;
 
 /**
  * Gives a worker that has just gone the time of a reboot to return, before others download or
  * delete shards for it. Waiting for as long as the download would take at most doubles the outage,
- * and usually saves the download. Soft state.
+ * and usually saves the download. Times are Unix milliseconds.
  */
 final class AbsenceGrace {
     /** The longest wait: a reboot, with an update of the system. */
     static final long MAX_MILLIS = Liveness.MAX_OUTAGE_MILLIS;
 
+    /** Half of the time that requests wait for a silent worker; the rest is for a new placement. */
+    static final long OUTAGE_MILLIS = MAX_MILLIS / 2;
+
     /** A pause whose end is announced is awaited for up to this long. */
     static final long MAX_PAUSE_MILLIS = 60 * 60_000;
+
+    /** A pause is awaited if it is shorter than this many downloads: its end moves layers again. */
+    private static final int DOWNLOADS_PER_PAUSE = 3;
 
     /** The time from the end of a pause to the worker's first report. */
     private static final long RESUME_MILLIS = 60_000;
@@ -46,10 +52,7 @@ final class AbsenceGrace {
     private record Departure(PlanWorker worker, long atMillis, long pauseMillis) {
         /** Returns the size of its largest shard of a model; -1 if it has none. */
         long bytesOf(PlanModel model) {
-            return Stream.concat(
-                            worker.onDisk().stream(),
-                            worker.serving().stream()
-                                    .map(shard -> new HeldShard(shard.modelId(), shard.span())))
+            return worker.files()
                     .filter(shard ->
                             shard.modelId().equals(model.id()) && model.cuts().allow(shard.span()))
                     .mapToLong(shard -> model.footprint().weightBytes(shard.span()))
@@ -58,6 +61,23 @@ final class AbsenceGrace {
         }
     }
 
+    /** When each kind of {@link Absence} ends for a model, and the wait of its long chats. */
+    record Deadlines(long briefMillis, long recentMillis, long outageMillis) {
+        static final Deadlines NONE = new Deadlines(0, 0, 0);
+
+        long of(Absence absence) {
+            return absence == Absence.BRIEF ? briefMillis : recentMillis;
+        }
+
+        Absence at(long now) {
+            return now < briefMillis
+                    ? Absence.BRIEF
+                    : now < recentMillis ? Absence.RECENT : Absence.NONE;
+        }
+    }
+
+    private final WaitStarts starts;
+    private final Map<String, Deadlines> deadlines = new TreeMap<>();
     private List<PlanWorker> seenWorkers = List.of();
     private List<PlanWorker> seenLeaving = List.of();
 
@@ -66,12 +86,18 @@ final class AbsenceGrace {
 
     private final SequencedMap<String, Departure> departures = new LinkedHashMap<>();
 
-    /** By model id, the start of its present wait, which later departures do not extend. */
-    private final Map<String, Long> waitingSince = new TreeMap<>();
+    AbsenceGrace(WaitStarts starts) {
+        this.starts = starts;
+    }
+
+    /** Returns the deadlines as of the last snapshot, by model id. */
+    Map<String, Deadlines> deadlines() {
+        return deadlines;
+    }
 
     /** Returns the input with each model's absence. */
     PlanInput apply(PlanInput input, PlacementSnapshot snapshot) {
-        long now = snapshot.nowMillis();
+        long now = snapshot.unixMillis();
         if (!input.workers().equals(seenWorkers) || !input.leaving().equals(seenLeaving)) {
             observe(input, snapshot);
         }
@@ -84,46 +110,58 @@ final class AbsenceGrace {
                                         .excluded()
                                         .containsKey(gone.worker().id())
                                 || !snapshot.state().workers().containsKey(gone.worker().id()));
-        if (departures.isEmpty()) {
-            waitingSince.clear();
-            return input;
+        starts.endIf(Kind.OUTAGE, id -> !snapshot.modelsInOutage().contains(id));
+        starts.endIf(
+                Kind.WORKER,
+                id ->
+                        reported.containsKey(id)
+                                ? reported.get(id).reporting()
+                                : !departures.containsKey(id) && input.current().of(id).isEmpty());
+        deadlines.clear();
+        List<PlanModel> models = new ArrayList<>();
+        for (PlanModel model : input.models()) {
+            List<Departure> holders =
+                    departures.values().stream().filter(gone -> gone.bytesOf(model) >= 0).toList();
+            boolean outage = snapshot.modelsInOutage().contains(model.id());
+            if (outage || !holders.isEmpty()) {
+                long outageEnd =
+                        outage ? starts.start(Kind.OUTAGE, model.id(), now) + OUTAGE_MILLIS : 0;
+                deadlines.put(model.id(), deadlinesOf(model, holders, input, now, outageEnd));
+            }
+            models.add(
+                    model.withAbsence(deadlines.getOrDefault(model.id(), Deadlines.NONE).at(now)));
         }
-        return input.withModels(
-                input.models().stream()
-                        .map(model -> model.withAbsence(absence(input, model, now)))
-                        .toList());
+        starts.endIf(Kind.ABSENCE, id -> !deadlines.containsKey(id) && !snapshot.awaitsWorkers());
+        return input.withModels(models);
     }
 
-    private Absence absence(PlanInput input, PlanModel model, long now) {
-        List<Departure> holders =
-                departures.values().stream().filter(gone -> gone.bytesOf(model) >= 0).toList();
-        if (holders.isEmpty()) {
-            waitingSince.remove(model.id());
-            return Absence.NONE;
-        }
-        long waitedMillis = now - waitingSince.computeIfAbsent(model.id(), _ -> now);
-        Absence absence = Absence.NONE;
+    /**
+     * A model's wait begins with its first departure; later ones renew it only if that worker
+     * returns.
+     */
+    private Deadlines deadlinesOf(
+            PlanModel model, List<Departure> holders, PlanInput input, long now, long outageEnd) {
+        long first = holders.stream().mapToLong(Departure::atMillis).reduce(now, Math::min);
+        long since = starts.start(Kind.ABSENCE, model.id(), first);
+        long brief = 0;
+        long recent = 0;
         for (Departure gone : holders) {
-            double downloadMillis = 1e3 * gone.bytesOf(model) / SpanCosts.DOWNLINK_BYTES_PER_SECOND;
-            boolean paused = waitedMillis < gone.pauseMillis();
-            if (paused || waitedMillis < MAX_MILLIS) {
-                boolean returnsSooner =
-                        paused
-                                ? gone.pauseMillis() < 2 * downloadMillis || input.isServed(model)
-                                : waitedMillis < downloadMillis;
-                boolean draining =
-                        input.leaving().stream()
-                                .anyMatch(worker -> worker.id().equals(gone.worker().id()));
-                if (draining && downloadMillis < DRAIN_MILLIS) {
-                    continue;
-                }
-                if (returnsSooner && downloadMillis >= MIN_MILLIS) {
-                    return Absence.BRIEF;
-                }
-                absence = Absence.RECENT;
+            long download =
+                    (long) (1e3 * gone.bytesOf(model) / SpanCosts.DOWNLINK_BYTES_PER_SECOND);
+            if (download < DRAIN_MILLIS
+                    && input.leaving().stream()
+                            .anyMatch(one -> one.id().equals(gone.worker().id()))) {
+                continue;
+            }
+            long pause = gone.pauseMillis();
+            recent = Math.max(recent, Math.max(pause, MAX_MILLIS));
+            if (download >= MIN_MILLIS
+                    && (pause < DOWNLOADS_PER_PAUSE * download
+                            || new ActiveShards(input).isServed(model))) {
+                brief = Math.max(brief, Math.max(pause, Math.min(download, MAX_MILLIS)));
             }
         }
-        return absence;
+        return new Deadlines(since + brief, since + recent, outageEnd);
     }
 
     private void observe(PlanInput input, PlacementSnapshot snapshot) {
@@ -143,11 +181,18 @@ final class AbsenceGrace {
                         id,
                         new Departure(
                                 worker,
-                                snapshot.nowMillis(),
+                                starts.start(Kind.WORKER, id, snapshot.unixMillis()),
                                 announced ? pauseMillis + RESUME_MILLIS : 0));
             }
         });
-        departures.keySet().removeIf(present::containsKey);
+        Map<String, Long> waits = starts.of(Kind.ABSENCE);
+        for (String id : List.copyOf(departures.keySet())) {
+            Departure over = present.containsKey(id) ? departures.remove(id) : null;
+            if (over != null) {
+                starts.endIf(
+                        Kind.ABSENCE, model -> waits.getOrDefault(model, 0L) == over.atMillis());
+            }
+        }
         while (departures.size() > MAX_DEPARTURES) {
             departures.pollFirstEntry();
         }

@@ -8,7 +8,7 @@ import java.util.List;
  *
  * @param stages in layer order
  * @param kvCells the size of each KV cache, in positions
- * @param cost the nanoseconds of a token's round trip, plus the penalties of {@link StageCosts}
+ * @param cost its score by {@link StageCosts}
  */
 record Chain(List<Stage> stages, int kvCells, double cost) {
     /** One worker's part. */

@@ -56,6 +56,7 @@ final class ChainFinder {
 
     private final StageCosts costs;
     private final LayerSplitter splitter;
+    private final LayerSplitter promptSplitter;
     private final int minStages;
     private final int maxStages;
     private final List<WorkerAllocation> workers;
@@ -76,7 +77,8 @@ final class ChainFinder {
      */
     ChainFinder(StageCosts costs, Span range, List<WorkerAllocation> workers, int minStages) {
         this.costs = costs;
-        this.splitter = new LayerSplitter(costs, range);
+        this.splitter = new LayerSplitter(costs, range, false);
+        this.promptSplitter = new LayerSplitter(costs, range, true);
         this.workers = workers;
         this.minStages = minStages;
         this.maxStages = Math.min(splitter.units(), Limits.MAX_STAGES);
@@ -180,7 +182,8 @@ final class ChainFinder {
                     return IntStream.rangeClosed(from + 1, splitter.units())
                             .mapToObj(to -> splitter.span(from, to))
                             .takeWhile(costs.of(worker)::fits)
-                            .mapToDouble(span -> costs.of(worker).time(span).decode())
+                            .map(span -> costs.of(worker).time(span, costs.turn()))
+                            .mapToDouble(time -> time.perToken(costs.turn()))
                             .toArray();
                 });
     }
@@ -293,7 +296,7 @@ final class ChainFinder {
                                 .filter(worker -> costs.of(worker).fits(span))
                                 .min(
                                         Comparator.comparingDouble(worker ->
-                                                costs.of(worker).price(span).cost()
+                                                costs.of(worker).price(span)
                                                         + (order.isEmpty()
                                                                 ? 0
                                                                 : costs.hopNanos(
@@ -330,7 +333,17 @@ final class ChainFinder {
     }
 
     private LayerSplitter.Split split(List<WorkerAllocation> order) {
-        return tried.computeIfAbsent(order, splitter::split);
+        return tried.computeIfAbsent(order, this::bestSplit);
+    }
+
+    /** A split for pipelined prompts gains nothing if a link sets their pace, so both are tried. */
+    private LayerSplitter.Split bestSplit(List<WorkerAllocation> order) {
+        LayerSplitter.Split serial = splitter.split(order);
+        if (serial.chain() == null || costs.turn().promptTokens() == 0) {
+            return serial;
+        }
+        LayerSplitter.Split pipelined = promptSplitter.split(order);
+        return pipelined.isBetterThan(serial) ? pipelined : serial;
     }
 
     private LayerSplitter.Split climb(Start start, List<WorkerAllocation> largest) {

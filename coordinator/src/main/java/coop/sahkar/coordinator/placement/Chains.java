@@ -1,18 +1,25 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.LinkedHashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.proto.Span;
-import java.util.ArrayList;
+import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Deque;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedSet;
+import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 
 /** Functions on chains: sequences of contiguous spans that cover a model. */
 final class Chains {
-    /** The maximum number of chains enumerated when a worker must choose between two spans. */
-    private static final int MAX_CHAINS = 64;
+    /** The stages that a search for distinct workers may try. */
+    private static final int MAX_TRIES = 10_000;
 
     private Chains() {}
 
@@ -50,26 +57,60 @@ final class Chains {
         return 0;
     }
 
-    /** Enumerates up to {@link #MAX_CHAINS} chains. */
-    static List<List<Span>> all(int blocks, Collection<Span> spans) {
-        List<List<Span>> found = new ArrayList<>();
-        extend(blocks, List.copyOf(spans), List.of(), found);
-        return found;
+    /** The same for replicas. */
+    static int maxKvCells(int blocks, List<Replica> replicas) {
+        Map<Span, Integer> cells = new TreeMap<>();
+        replicas.forEach(one -> cells.merge(one.span(), one.shard().kvCells(), Math::max));
+        return maxKvCells(blocks, cells);
     }
 
-    private static void extend(
-            int blocks, List<Span> spans, List<Span> prefix, List<List<Span>> found) {
-        int end = prefix.isEmpty() ? 0 : prefix.getLast().end();
-        if (end == blocks) {
-            found.add(prefix);
-            return;
+    /**
+     * True if the router finds a route through these replicas, which is what "served" means: a
+     * chain whose workers are all different, or can all serve several stages.
+     */
+    static boolean hasRoute(int blocks, List<Replica> replicas) {
+        if (covers(blocks, replicas, Replica::multiStage)) {
+            return true;
         }
-        for (Span span : spans) {
-            if (span.first() == end && found.size() < MAX_CHAINS) {
-                List<Span> longer = new ArrayList<>(prefix);
-                longer.add(span);
-                extend(blocks, spans, longer, found);
+        if (!covers(blocks, replicas, _ -> true)) {
+            return false;
+        }
+        Multiset<String> shardCounts = LinkedHashMultiset.create();
+        replicas.forEach(replica -> shardCounts.add(replica.workerId()));
+        // Only the workers with several shards can be used twice, so only they tell prefixes apart.
+        record Prefix(int end, Set<String> used) {}
+        Deque<Prefix> open = new ArrayDeque<>(List.of(new Prefix(0, Set.of())));
+        Set<Prefix> seen = new LinkedHashSet<>();
+        while (!open.isEmpty() && seen.size() < MAX_TRIES && open.getLast().end() < blocks) {
+            Prefix prefix = open.removeLast();
+            for (Replica next : replicas) {
+                if (next.span().first() == prefix.end()
+                        && !prefix.used().contains(next.workerId())) {
+                    Set<String> used = new TreeSet<>(prefix.used());
+                    used.add(next.workerId());
+                    used.removeIf(worker -> shardCounts.count(worker) == 1);
+                    Prefix longer = new Prefix(next.span().end(), used);
+                    if (seen.add(longer)) {
+                        open.add(longer);
+                    }
+                }
             }
         }
+        return open.stream().anyMatch(prefix -> prefix.end() == blocks);
+    }
+
+    /** Counts the single points of failure: the workers without which no chain remains. */
+    static long criticalWorkers(int blocks, List<Replica> replicas) {
+        Map<Span, String> onlyHolder = new TreeMap<>();
+        replicas.forEach(
+                replica -> onlyHolder.merge(replica.span(), replica.workerId(), (_, _) -> ""));
+        return onlyHolder.values().stream()
+                .distinct()
+                .filter(lost -> !covers(blocks, replicas, one -> !one.workerId().equals(lost)))
+                .count();
+    }
+
+    private static boolean covers(int blocks, List<Replica> replicas, Predicate<Replica> usable) {
+        return minStages(blocks, replicas.stream().filter(usable).map(Replica::span).toList()) > 0;
     }
 }

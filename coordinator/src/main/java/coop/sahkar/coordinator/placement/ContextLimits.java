@@ -36,7 +36,7 @@ public final class ContextLimits {
      *     model
      */
     public int maxTokens(
-            PoolState state, ModelRecord model, Map<String, Plan.ShortContext> shortContexts) {
+            PoolState state, ModelRecord model, Map<String, Target.ShortContext> shortContexts) {
         KvSizes sizes = cached;
         if (sizes.placement().generation() != state.placement().generation()) {
             sizes = KvSizes.of(state.placement());
@@ -47,7 +47,7 @@ public final class ContextLimits {
                         model.manifest().blockCount(),
                         sizes.cells().getOrDefault(model.id(), Map.of()));
         int allowed = state.contextLength(model);
-        Plan.ShortContext planned = shortContexts.get(model.id());
+        Target.ShortContext planned = shortContexts.get(model.id());
         int available = cells == 0 && planned != null ? planned.tokens() : cells;
         return available == 0 ? allowed : Math.min(allowed, available);
     }

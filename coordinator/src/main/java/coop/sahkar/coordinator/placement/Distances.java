@@ -14,7 +14,7 @@ public interface Distances {
     /** Nothing is known, so every order is as good as any other. */
     Distances NONE = (_, _) -> 0;
 
-    /** Returns the measured or estimated one-way latency. */
+    /** Returns the measured or estimated one-way latency; 0 within a machine. */
     long micros(String fromWorker, String toWorker);
 
     /**
@@ -37,6 +37,6 @@ public interface Distances {
         return (from, to) ->
                 MeasuredLinkCosts.isSameMachine(endpoint.apply(from), endpoint.apply(to))
                         ? 0
-                        : latencies.between(from, to, nowMillis).micros();
+                        : latencies.steadyMicros(from, to, nowMillis);
     }
 }

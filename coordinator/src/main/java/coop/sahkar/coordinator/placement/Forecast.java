@@ -1,17 +1,20 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.IntPredicate;
+import java.util.function.ToDoubleFunction;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What the planner expects of a model in a pool, by its cost model.
@@ -26,6 +29,7 @@ import java.util.stream.Stream;
  * @param firstTurnTokens the length of the prompt that {@code firstTurnSeconds} is for
  * @param downloadSeconds the time in which homes download their shards from a hub, side by side
  * @param redundant whether it would survive the loss of any one worker
+ * @param turn the typical turn of a published model; null if none is known
  */
 public record Forecast(
         int contextTokens,
@@ -36,7 +40,9 @@ public record Forecast(
         int firstTurnTokens,
         double firstTurnSeconds,
         double downloadSeconds,
-        boolean redundant) {
+        boolean redundant,
+        @Nullable Turn turn,
+        double turnSeconds) {
     /** An agent's first prompt. */
     private static final int FIRST_TURN_TOKENS = 40_000;
 
@@ -47,34 +53,55 @@ public record Forecast(
 
     private static final String ADDED_DONOR = "~donor-";
 
-    /** Plans a model beside the pinned ones. A model of the same name counts as replaced. */
-    public static Forecast of(PlanInput pool, PlanModel model) {
+    /**
+     * Plans a model beside the pinned ones. A published model of the same name counts as replaced,
+     * unless it has the same sizes and context: then the forecast is for its present chain.
+     */
+    public static Forecast of(PlanInput pool, PlanModel candidate) {
+        PlanModel model =
+                pool.models().stream()
+                        .filter(published ->
+                                published.name().equals(candidate.name())
+                                        && published
+                                                .footprint()
+                                                .blockBytes()
+                                                .equals(candidate.footprint().blockBytes())
+                                        && published.sessionPositions()
+                                                == candidate.sessionPositions())
+                        .filter(new ActiveShards(pool)::isServed)
+                        .findFirst()
+                        .orElse(candidate);
         PlanInput input = besidePinned(pool, model);
-        ModelAllocation present = foresee(input, model);
-        Plan plan = Planner.plan(input);
+        Layout now = Layout.foresee(input).complete();
+        ModelAllocation present = now.model(model.id());
         boolean fits = !present.primary().isEmpty();
         int added = fits ? 0 : donorsNeeded(input, model);
-        PlanInput grown = withDonors(input, added);
-        ModelAllocation placed = added == 0 ? present : foresee(grown, model);
-        int firstTurnTokens =
-                Math.min(FIRST_TURN_TOKENS, placed.costs().typicalDepth(placed.kvCells()) * 3 / 2);
-        return new Forecast(
-                fits ? Math.min(present.kvCells(), model.sessionPositions()) : 0,
-                present.missingBytes(),
-                fits ? "" : plan.shortfalls().getOrDefault(model.id(), ""),
-                added,
-                tokensPerSecond(placed, grown.distances()),
-                firstTurnTokens,
-                prefillSeconds(placed, grown.distances(), firstTurnTokens),
+        Layout layout = added == 0 ? now : Layout.foresee(withDonors(input, added));
+        ModelAllocation placed = layout.model(model.id());
+        int context = Math.min(placed.kvCells(), model.sessionPositions());
+        ToDoubleFunction<Turn> seconds = turn -> layout.pipeline(placed, turn).nanos(turn) / 1e9;
+        int firstTurnTokens = Math.min(FIRST_TURN_TOKENS, context / 2 * 3 / 2);
+        long downloadBytes =
                 placed.primary().stream()
-                                .mapToLong(shard ->
-                                        shard.worker().missingBytes(placed, shard.span()) == 0
-                                                ? 0
-                                                : placed.costs().weightBytes(shard.span()))
-                                .max()
-                                .orElse(0)
-                        / SpanCosts.DOWNLINK_BYTES_PER_SECOND,
-                fits && isRedundant(Planner.plan(input.afterApplying(plan)), model));
+                        .filter(shard -> shard.worker().missingBytes(placed, shard.span()) > 0)
+                        .mapToLong(shard -> placed.costs().weightBytes(shard.span()))
+                        .max()
+                        .orElse(0);
+        Turn typical = model.workload().turn();
+        return new Forecast(
+                fits ? context : 0,
+                present.missingBytes,
+                now.shortfalls().getOrDefault(model.id(), ""),
+                added,
+                placed.primary().isEmpty()
+                        ? 0
+                        : 1 / seconds.applyAsDouble(Turn.tokenAt(context / 2)),
+                firstTurnTokens,
+                seconds.applyAsDouble(new Turn(0, firstTurnTokens, 0)),
+                downloadBytes / SpanCosts.DOWNLINK_BYTES_PER_SECOND,
+                fits && present.criticalWorkers() == 0,
+                typical,
+                typical == null ? 0 : seconds.applyAsDouble(typical));
     }
 
     /**
@@ -83,7 +110,7 @@ public record Forecast(
      */
     public static SortedMap<String, List<Span>> prefetches(
             PlanInput pool, ModelRecord record, PoolState state) {
-        PlanModel model = PlanInputBuilder.toPlanModel(record, state, true, 1);
+        PlanModel model = PlanInputBuilder.toPlanModel(record, state, true, new WorkloadMeter());
         SortedMap<String, List<Span>> spans = new TreeMap<>();
         Map<String, Long> diskBytes = new TreeMap<>();
         for (PlannedShard shard : foresee(besidePinned(pool, model), model).primary()) {
@@ -91,7 +118,7 @@ public record Forecast(
             long bytes =
                     diskBytes.computeIfAbsent(worker.id(), _ -> storedBytes(pool, worker))
                             + model.footprint().weightBytes(shard.span());
-            if (worker.supportsPrefetch() && worker.diskHolds(bytes)) {
+            if (worker.spec().traits().has(Capability.PREFETCH) && worker.spec().diskHolds(bytes)) {
                 diskBytes.put(worker.id(), bytes);
                 spans.computeIfAbsent(worker.id(), _ -> new ArrayList<>()).add(shard.span());
             }
@@ -112,16 +139,15 @@ public record Forecast(
         Stream<PlanModel> pinned =
                 pool.models().stream()
                         .filter(other -> !other.onDemand() && !other.name().equals(model.name()));
-        return KvCacheSizer.cap(pool.withModels(Stream.concat(pinned, Stream.of(model)).toList()));
+        return pool.withModels(Stream.concat(pinned, Stream.of(model)).toList());
     }
 
     private static ModelAllocation foresee(PlanInput input, PlanModel model) {
-        return Objects.requireNonNull(Planner.foresee(input).get(model.id()));
+        return Layout.foresee(input).model(model.id());
     }
 
     private static int donorsNeeded(PlanInput input, PlanModel model) {
-        IntPredicate suffices =
-                count -> foresee(withDonors(input, count), model).missingBytes() == 0;
+        IntPredicate suffices = count -> foresee(withDonors(input, count), model).missingBytes == 0;
         if (input.workers().isEmpty() || !suffices.test(MAX_ADDED_DONORS)) {
             return 0;
         }
@@ -141,7 +167,7 @@ public record Forecast(
     private static PlanInput withDonors(PlanInput input, int count) {
         List<PlanWorker> bySize =
                 input.workers().stream()
-                        .sorted(Comparator.comparingLong(w -> w.memoryBytes() + w.gpus().bytes()))
+                        .sorted(Comparator.comparingLong(PlanWorker::lentBytes))
                         .toList();
         List<PlanWorker> workers = new ArrayList<>(input.workers());
         for (int i = 0; i < count; i++) {
@@ -153,84 +179,13 @@ public record Forecast(
                                     like.bytesPerSecond(),
                                     like.release())
                             .withGpus(like.gpus())
-                            .withTraits(like.traits()));
+                            .withTraits(like.traits())
+                            .withCorrections(like.corrections()));
         }
         return input.withWorkers(workers)
                 .withDistances((from, to) ->
                         from.startsWith(ADDED_DONOR) || to.startsWith(ADDED_DONOR)
                                 ? HOME_MICROS
                                 : input.distances().micros(from, to));
-    }
-
-    private static double tokensPerSecond(ModelAllocation model, Distances distances) {
-        List<PlannedShard> chain = model.primary();
-        double nanos = 0;
-        for (int i = 0; i < chain.size(); i++) {
-            PlannedShard shard = chain.get(i);
-            nanos += model.costs().time(shard.span(), shard.kvCells(), shard.worker()).decode();
-            nanos +=
-                    chain.size() == 1
-                            ? 0
-                            : model.costs()
-                                    .hopNanos(
-                                            distances.micros(
-                                                    shard.worker().id(),
-                                                    chain.get((i + 1) % chain.size())
-                                                            .worker()
-                                                            .id()));
-        }
-        return nanos == 0 ? 0 : 1e9 / nanos;
-    }
-
-    /** Stages and links work as a pipeline, so the slowest of them decides. */
-    private static double prefillSeconds(ModelAllocation model, Distances distances, int tokens) {
-        List<PlannedShard> chain = model.primary();
-        double rowNanos = 0;
-        for (int i = 0; i < chain.size(); i++) {
-            PlannedShard shard = chain.get(i);
-            rowNanos =
-                    Math.max(
-                            rowNanos,
-                            model.costs()
-                                    .time(
-                                            shard.span(),
-                                            shard.kvCells(),
-                                            shard.worker(),
-                                            0,
-                                            tokens / 2)
-                                    .prefill());
-            if (i > 0) {
-                rowNanos =
-                        Math.max(
-                                rowNanos,
-                                model.costs()
-                                        .uploadNanos(
-                                                distances.micros(
-                                                        chain.get(i - 1).worker().id(),
-                                                        shard.worker().id())));
-            }
-        }
-        return rowNanos * tokens / 1e9;
-    }
-
-    private static boolean isRedundant(Plan plan, PlanModel model) {
-        Map<String, List<Span>> spans = new TreeMap<>();
-        plan.assignments()
-                .forEach((worker, shards) ->
-                        shards.stream()
-                                .filter(shard -> shard.modelId().equals(model.id()))
-                                .forEach(shard ->
-                                        spans.computeIfAbsent(worker, _ -> new ArrayList<>())
-                                                .add(shard.span())));
-        return !spans.isEmpty()
-                && spans.keySet().stream()
-                        .allMatch(lost ->
-                                Chains.minStages(
-                                                model.cuts().blockCount(),
-                                                spans.entrySet().stream()
-                                                        .filter(held -> !held.getKey().equals(lost))
-                                                        .flatMap(held -> held.getValue().stream())
-                                                        .toList())
-                                        > 0);
     }
 }

@@ -24,6 +24,7 @@ final class LayerSplitter {
     private final Cuts cuts;
     private final int firstUnit;
     private final int units;
+    private final boolean pipelined;
 
     /** By worker and first unit, the split cost of each span that fits, by its length less one. */
     private final Map<WorkerAllocation, double[][]> tables = new LinkedHashMap<>();
@@ -42,7 +43,8 @@ final class LayerSplitter {
         }
     }
 
-    LayerSplitter(StageCosts costs, Span range) {
+    LayerSplitter(StageCosts costs, Span range, boolean pipelined) {
+        this.pipelined = pipelined;
         this.costs = costs;
         this.cuts = costs.model().spec().cuts();
         this.firstUnit = cuts.unitOf(range.first());
@@ -113,7 +115,7 @@ final class LayerSplitter {
             if (!fits && span.end() >= offer.ownEnd(span.first())) {
                 break;
             }
-            row[length] = fits ? offer.price(span).splitCost() : UNREACHED;
+            row[length] = fits ? offer.splitCost(span, pipelined) : UNREACHED;
         }
         double[] priced = Arrays.copyOf(row, length);
         table(worker)[from] = priced;

@@ -9,16 +9,14 @@ import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PublicationPhase;
-import coop.sahkar.proto.Span;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /**
@@ -65,7 +63,7 @@ final class LoadOrderBuilder {
 
     /** What the reports have shown of one model. Times are Unix milliseconds. */
     private static final class History {
-        final Set<Span> servedSpans = new TreeSet<>();
+        final List<Replica> serving = new ArrayList<>();
         boolean fetching;
         boolean busy;
         int unloadIdleSeconds;
@@ -135,8 +133,10 @@ final class LoadOrderBuilder {
         return new LoadOrder(
                 models.stream().sorted(byPriority).map(ModelRecord::id).toList(),
                 placed,
-                ids(models, model -> isExpired(state, model, now)),
-                ids(models, model -> history(model).busy),
+                models.stream()
+                        .filter(model -> isExpired(state, model, now))
+                        .map(ModelRecord::id)
+                        .collect(Collectors.toSet()),
                 oldestWait.isPresent()
                         || !draining.isEmpty()
                         || models.stream().anyMatch(model -> model.phase().isIncomplete()));
@@ -165,10 +165,6 @@ final class LoadOrderBuilder {
         };
     }
 
-    private static Set<String> ids(List<ModelRecord> models, Predicate<ModelRecord> filter) {
-        return models.stream().filter(filter).map(ModelRecord::id).collect(Collectors.toSet());
-    }
-
     private History history(ModelRecord model) {
         return histories.computeIfAbsent(model.id(), _ -> new History());
     }
@@ -188,7 +184,7 @@ final class LoadOrderBuilder {
             List<ModelRecord> models, List<WorkerPresence> workers, boolean cacheOnDisk) {
         for (ModelRecord model : models) {
             History history = history(model);
-            history.servedSpans.clear();
+            history.serving.clear();
             history.fetching = false;
             history.busy = false;
             history.losablePositions = 0;
@@ -202,9 +198,9 @@ final class LoadOrderBuilder {
                     continue;
                 }
                 if (shard.serving()) {
-                    history.servedSpans.add(shard.span());
+                    history.serving.add(new Replica(worker, shard));
                     history.busy |= worker.sessions(shard) > 0;
-                    if (!cacheOnDisk && BusyShards.holdsLongChat(shard)) {
+                    if (!cacheOnDisk && shard.holdsLongChat()) {
                         long positions = shard.occupiedPositions();
                         history.losablePositions = Math.max(history.losablePositions, positions);
                     }
@@ -220,9 +216,7 @@ final class LoadOrderBuilder {
     private void advance(ModelRecord model, boolean draining, long now) {
         History history = history(model);
         boolean isPlaced = placed.contains(model.id());
-        boolean ready =
-                isPlaced
-                        && Chains.minStages(model.manifest().blockCount(), history.servedSpans) > 0;
+        boolean ready = isPlaced && Chains.hasRoute(model.manifest().blockCount(), history.serving);
         if (ready && !history.ready) {
             history.loadMillis = history.loadStartMillis == 0 ? 0 : now - history.loadStartMillis;
             history.readySinceMillis = now;

@@ -4,30 +4,29 @@ import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
-import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.rules.Transition;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which placement commands to propose. It is polled with snapshots of the pool and replans
- * once the planner's inputs have changed and then settled, so that workers starting together cause
- * one plan. It proposes the plan until it is active. Every coordinator plans, in order to explain
- * shortfalls; only the leader proposes.
+ * Decides which placement commands to propose. It is polled with snapshots of the pool. Once they
+ * have settled, so that workers which start together cause one change, it takes a {@link Step}
+ * towards the {@link Target}, and proposes it if it passes the {@link ProposalCheck}. Every
+ * coordinator does this, in order to explain shortfalls and waits; only the leader proposes.
  *
- * <p>Deterministic: no threads, clock or log. Its state is soft; losing it costs one plan. The
- * caller submits the returned commands and need not report the result, which shows in the next
- * snapshot.
+ * <p>Deterministic: no threads, clock or log. The caller submits the returned commands and need not
+ * report the result, which shows in the next snapshot.
  */
 public final class PlacementController {
     /** How long the inputs must be unchanged before planning. */
@@ -47,31 +46,33 @@ public final class PlacementController {
     /** The minimum time an offline worker stays registered, however full the pool is. */
     static final long MIN_FORGET_AFTER_MILLIS = 60_000;
 
-    private static final long NONE = -1;
-
     private final ReportHistory history = new ReportHistory();
-    private final PlanInputBuilder viewBuilder = new PlanInputBuilder();
     private final LoadOrderBuilder orderBuilder = new LoadOrderBuilder();
-    private final BusyShards busyShards = new BusyShards();
     private final ObservedSpeeds speeds = new ObservedSpeeds();
-    private final AbsenceGrace absences = new AbsenceGrace();
-    private @Nullable PlanInput lastInput;
-    private LoadOrder lastOrder = LoadOrder.EMPTY;
-    private Set<String> draining = Set.of();
-    private @Nullable PlanInput lastSeen;
-    private @Nullable PlanInput lastPlanned;
-    private @Nullable Plan plan;
-    private SortedMap<String, String> unavailableReasons = new TreeMap<>();
-
-    /** The placement generation that is known to equal the plan. */
-    private long matchingGeneration = NONE;
-
-    private long plansMade;
+    private final TargetKeeper keeper = new TargetKeeper();
     private final SortedMap<String, Long> goneSinceMillis = new TreeMap<>();
+    private final WaitStarts starts;
+    private final AbsenceGrace absences;
+    private final Consumer<String> onRefusal;
+    private @Nullable PlanInput lastInput;
+    private @Nullable PlanInput lastSeen;
+    private SortedMap<String, String> reasons = new TreeMap<>();
     private long changedAtMillis;
     private long unsettledSinceMillis;
-    private long proposedAtMillis;
-    private boolean proposed;
+    private Placement proposed = Placement.EMPTY;
+    private long retryAtMillis;
+
+    /**
+     * Creates a controller.
+     *
+     * @param waitStarts when its waits began; it updates the map, which must outlast a restart
+     * @param onRefusal receives the violation of each step that it refuses to propose
+     */
+    public PlacementController(SortedMap<String, Long> waitStarts, Consumer<String> onRefusal) {
+        this.starts = new WaitStarts(waitStarts);
+        this.absences = new AbsenceGrace(starts);
+        this.onRefusal = onRefusal;
+    }
 
     /** Returns the commands to propose now, in order; usually none. */
     public List<Command> decide(PlacementSnapshot snapshot) {
@@ -87,26 +88,21 @@ public final class PlacementController {
         List<WorkerPresence> workers = List.copyOf(snapshot.presence().values());
         history.observe(snapshot, workers);
         observeGone(snapshot, workers);
-        PlanInput all = speeds.apply(viewBuilder.build(snapshot, workers, history), snapshot);
-        PlanInput view =
-                absences.apply(
-                        barred.isEmpty()
-                                ? all
-                                : all.withWorkers(
-                                        all.workers().stream()
-                                                .map(worker ->
-                                                        barred.contains(worker.id())
-                                                                ? worker.lendingNothing()
-                                                                : worker)
-                                                .toList()),
-                        snapshot);
-        lastInput = view.withDistances(snapshot.distances());
+        PlanInput claimed =
+                absences.apply(PlanInputBuilder.build(snapshot, barred, history), snapshot);
+        speeds.observe(claimed, snapshot);
+        lastInput = speeds.latest(claimed).withDistances(snapshot.distances());
+        PlanInput input = speeds.steady(claimed);
         List<Command> proposals = new ArrayList<>();
-        LoadOrder order = orderBuilder.build(snapshot, workers, draining, reasons().keySet());
-        if (isSettled(view, snapshot.nowMillis())) {
-            Plan target = planFor(view, order, snapshot);
-            if (snapshot.isLeader()) {
-                proposeIfChanged(snapshot, view, target, proposals);
+        LoadOrder order = orderBuilder.build(snapshot, workers, draining(), reasons.keySet());
+        if (isSettled(input, snapshot.nowMillis())) {
+            advance(input, order, snapshot);
+            if (keeper.step().assignments().equals(input.current().assignments())) {
+                starts.endIf(
+                        WaitStarts.Kind.SESSIONS,
+                        id -> !moves().containsKey(id) && input.allReporting());
+            } else if (snapshot.isLeader()) {
+                propose(input, snapshot, proposals);
             }
         }
         if (snapshot.isLeader()) {
@@ -115,9 +111,14 @@ public final class PlacementController {
         return proposals;
     }
 
-    /** Returns why models cannot be fully placed, by model id, as of the last plan. */
+    /** Returns why models cannot be fully placed, by model id. */
     public SortedMap<String, String> shortfalls() {
-        return plan == null ? Collections.emptySortedMap() : plan.shortfalls();
+        return keeper.target().shortfalls();
+    }
+
+    /** Returns what each model that is off its target does or waits for, by model id. */
+    public Map<String, Move> moves() {
+        return keeper.step().moves();
     }
 
     /**
@@ -125,16 +126,14 @@ public final class PlacementController {
      * unavailable, and for replacements that would shorten a context.
      */
     public SortedMap<String, String> reasons() {
-        SortedMap<String, String> reasons = new TreeMap<>(unavailableReasons);
-        reasons.putAll(shortfalls());
         return reasons;
     }
 
     /**
-     * Returns the ids of the models that accept no new requests, because others wait for memory.
+     * Returns the ids of the models that accept no new requests, until their responses have ended.
      */
     public Set<String> draining() {
-        return draining;
+        return keeper.step().draining();
     }
 
     /** Returns why replacements have given up their memory, by model id. */
@@ -144,12 +143,12 @@ public final class PlacementController {
 
     /** Returns the shards that each worker should download ahead of a change, by worker id. */
     public SortedMap<String, List<HeldShard>> prefetches() {
-        return plan == null ? Collections.emptySortedMap() : plan.prefetches();
+        return keeper.step().prefetches();
     }
 
     /** Returns, by model id, each context that is below the wanted one for lack of memory. */
-    public SortedMap<String, Plan.ShortContext> shortContexts() {
-        return plan == null ? Collections.emptySortedMap() : plan.shortContexts();
+    public SortedMap<String, Target.ShortContext> shortContexts() {
+        return keeper.target().shortContexts();
     }
 
     /** Returns the planner's input for the last snapshot; null before the first. */
@@ -157,14 +156,14 @@ public final class PlacementController {
         return lastInput;
     }
 
-    /** Returns the number of plans made so far. */
+    /** Returns the number of targets computed so far. */
     public long plansMade() {
-        return plansMade;
+        return keeper.targetsMade();
     }
 
     private boolean isSettled(PlanInput view, long now) {
         if (!view.equals(lastSeen)) {
-            if (lastSeen == null || lastSeen.equals(lastPlanned)) {
+            if (lastSeen == null || keeper.hasSeen(lastSeen)) {
                 unsettledSinceMillis = now;
             }
             changedAtMillis = now;
@@ -174,54 +173,42 @@ public final class PlacementController {
                 || now - unsettledSinceMillis >= MAX_DEBOUNCE_MILLIS;
     }
 
-    private Plan planFor(PlanInput view, LoadOrder order, PlacementSnapshot snapshot) {
-        Plan target = plan;
-        if (target == null || !view.equals(lastPlanned) || !order.isEquivalent(lastOrder)) {
-            Residency.Result result =
-                    Residency.plan(view.withDistances(snapshot.distances()), order);
-            target = result.plan();
-            draining = result.draining();
-            lastOrder = order;
-            plan = target;
-            unavailableReasons = ShortfallMessages.explainUnavailable(view);
-            unavailableReasons.putAll(Replacements.explainLostContexts(snapshot.state(), target));
-            plansMade++;
-            matchingGeneration = NONE;
-            lastPlanned = view;
-            proposed = false;
+    private void advance(PlanInput input, LoadOrder order, PlacementSnapshot snapshot) {
+        long now = snapshot.unixMillis();
+        long before = keeper.targetsMade();
+        Map<String, Long> since = starts.of(WaitStarts.Kind.SESSIONS);
+        keeper.update(
+                input,
+                order,
+                new Activity(now, history.uses(), since, absences.deadlines()),
+                snapshot);
+        moves().forEach((id, move) -> {
+            if (move.state() == Move.State.RESPONSES || move.state() == Move.State.CACHED_CHATS) {
+                starts.start(WaitStarts.Kind.SESSIONS, id, now);
+            }
+        });
+        if (keeper.targetsMade() > before) {
+            reasons = ShortfallMessages.explainUnavailable(input);
+            reasons.putAll(Replacements.explainLostContexts(snapshot.state(), keeper.target()));
+            reasons.putAll(shortfalls());
         }
-        return target;
     }
 
-    private void proposeIfChanged(
-            PlacementSnapshot snapshot, PlanInput view, Plan target, List<Command> proposals) {
-        Placement current = snapshot.state().placement();
-        boolean retryPending = proposed && snapshot.nowMillis() - proposedAtMillis < RETRY_MILLIS;
-        if (isActive(target, current)) {
-            busyShards.clear();
+    private void propose(PlanInput input, PlacementSnapshot snapshot, List<Command> proposals) {
+        long parent = input.current().generation();
+        Placement next = new Placement(parent + 1, parent, keeper.step().assignments());
+        boolean repeated = next.equals(proposed);
+        if (repeated && snapshot.nowMillis() < retryAtMillis) {
             return;
         }
-        if (retryPending) {
-            return;
+        proposed = next;
+        retryAtMillis = snapshot.nowMillis() + RETRY_MILLIS;
+        Optional<String> violation = ProposalCheck.violation(input, next, snapshot::mayUnload);
+        if (violation.isEmpty()) {
+            proposals.add(new AdoptPlacement(next));
+        } else if (!repeated) {
+            onRefusal.accept("placement %d %s".formatted(next.generation(), violation.get()));
         }
-        SortedMap<String, List<AssignedShard>> next = busyShards.postpone(target, view, snapshot);
-        if (next.equals(current.assignments())) {
-            return;
-        }
-        long parent = current.generation();
-        proposals.add(new AdoptPlacement(new Placement(parent + 1, parent, next)));
-        proposed = true;
-        proposedAtMillis = snapshot.nowMillis();
-    }
-
-    /** True if the plan equals the current placement. A match is cached per plan and generation. */
-    private boolean isActive(Plan target, Placement current) {
-        long generation = current.generation();
-        if (matchingGeneration != generation
-                && target.assignments().equals(current.assignments())) {
-            matchingGeneration = generation;
-        }
-        return matchingGeneration == generation;
     }
 
     private void observeGone(PlacementSnapshot snapshot, List<WorkerPresence> workers) {

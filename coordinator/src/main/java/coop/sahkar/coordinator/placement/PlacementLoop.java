@@ -24,6 +24,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,24 +43,39 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     private final SourceMonitor sources;
     private final PeriodicTask loop;
 
-    private final PlacementController controller = new PlacementController();
+    private final PlacementController controller;
+    private final SortedMap<String, Long> waitStarts;
+    private final Consumer<SortedMap<String, Long>> saveWaits;
+    private volatile Map<String, Move> moves = Map.of();
     private final Time time;
     private boolean wasLeader;
     private volatile Set<String> draining = Set.of();
     private volatile Map<String, ReplacementFailure> failedReplacements = Map.of();
     private volatile boolean frozen;
     private volatile @Nullable PlanInput lastInput;
-    private volatile Map<String, Plan.ShortContext> shortContexts = Map.of();
+    private volatile Map<String, Target.ShortContext> shortContexts = Map.of();
     private SortedSet<String> liveWorkers = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
 
+    /**
+     * Creates a loop that resumes the saved waits, and passes them to {@code saveWaits} after each
+     * tick.
+     */
     public PlacementLoop(
             ReplicatedLog log,
             Liveness liveness,
             SourceMonitor sources,
             LatencyTable latencies,
+            SortedMap<String, Long> savedWaits,
+            Consumer<SortedMap<String, Long>> saveWaits,
             Time time) {
+        this.waitStarts = new TreeMap<>(savedWaits);
+        this.saveWaits = saveWaits;
+        this.controller =
+                new PlacementController(
+                        waitStarts,
+                        violation -> LOG.error("refused: {}; please report this bug", violation));
         this.latencies = latencies;
         this.log = log;
         this.time = time;
@@ -90,8 +106,19 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     }
 
     /** Returns, by model id, each context that the last plan leaves below the wanted one. */
-    public Map<String, Plan.ShortContext> shortContexts() {
+    public Map<String, Target.ShortContext> shortContexts() {
         return shortContexts;
+    }
+
+    /** Returns what each model that is off its target does or waits for, by model id. */
+    public Map<String, Move> moves() {
+        return moves;
+    }
+
+    @Override
+    public boolean isMoving(String modelId) {
+        Move move = moves.get(modelId);
+        return move != null && move.goal() != Move.Goal.UNLOAD;
     }
 
     @Override
@@ -134,7 +161,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             liveness.clockMillis(),
                             Distances.measured(latencies, state, presence, liveness.clockMillis()),
                             time.unixMillis(),
-                            liveness.modelsInOutage(BusyShards.OUTAGE_MILLIS),
+                            liveness.modelsInOutage(AbsenceGrace.OUTAGE_MILLIS),
                             liveness::resumesAtMillis);
             var proposals = controller.decide(snapshot, liveness.barred(state, presence.values()));
             lastInput = controller.lastInput();
@@ -143,6 +170,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             reasons = controller.reasons();
             failedReplacements = controller.failedReplacements();
             draining = frozen ? Set.of() : controller.draining();
+            moves = frozen ? Map.of() : controller.moves();
+            saveWaits.accept(waitStarts);
             proposals.forEach(this::propose);
             // After the proposals, so that a prefetch is assigned before it leaves the list.
             liveness.prefetches()

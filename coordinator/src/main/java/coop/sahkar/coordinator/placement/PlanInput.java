@@ -1,13 +1,11 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
-import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.memory.KvMode;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.SortedMap;
-import java.util.stream.Stream;
 
 /**
  * All inputs of the planner.
@@ -85,37 +83,8 @@ public record PlanInput(
         return workers.stream().allMatch(PlanWorker::reporting);
     }
 
-    /** Returns the input as it will be once the plan is carried out. */
-    PlanInput afterApplying(Plan plan) {
-        SortedMap<String, List<AssignedShard>> planned = plan.assignments();
-        List<PlanWorker> serving =
-                workers.stream()
-                        .map(worker -> worker.serving(planned.getOrDefault(worker.id(), List.of())))
-                        .toList();
-        Placement placement = new Placement(current.generation() + 1, 0, planned);
-        return new PlanInput(
-                serving,
-                leaving,
-                models,
-                placement,
-                kvPositions,
-                minKvPositions,
-                distances,
-                published);
-    }
-
-    /** True if any model reserves memory for a draft model. */
-    boolean hasDrafts() {
-        return models.stream().anyMatch(model -> model.draftBytes() > 0);
-    }
-
     PlanInput withoutDrafts() {
-        return withModels(models.stream().map(PlanModel::withoutDraft).toList());
-    }
-
-    /** Returns a copy without the workers' recent failures. */
-    PlanInput ignoringFailures() {
-        return withWorkers(workers.stream().map(PlanWorker::withoutFailures).toList());
+        return withModels(models.stream().map(model -> model.withDraft(0)).toList());
     }
 
     /** Returns the KV modes that the reporting workers use by default. */
@@ -129,46 +98,16 @@ public record PlanInput(
         return modes.isEmpty() ? List.of(KvMode.LEGACY) : modes;
     }
 
-    /** Returns the workers whose hours end soon. */
-    List<PlanWorker> stoppingSoon() {
-        return workers.stream().filter(worker -> worker.traits().stopsSoon()).toList();
-    }
-
-    /** Returns the input as it will be when those workers begin to leave. */
+    /** Returns the input as it will be when the workers whose hours end soon begin to leave. */
     PlanInput atScheduledStop() {
-        return new PlanInput(
-                workers.stream().filter(worker -> !worker.traits().stopsSoon()).toList(),
-                Stream.concat(leaving.stream(), stoppingSoon().stream()).toList(),
-                models,
-                current,
-                kvPositions,
-                minKvPositions,
-                distances,
-                published);
+        List<PlanWorker> staying = new ArrayList<>();
+        List<PlanWorker> going = new ArrayList<>(leaving);
+        workers.forEach(worker -> (worker.traits().stopsSoon() ? going : staying).add(worker));
+        return with(staying, going, models);
     }
 
     PlanInput withModels(List<PlanModel> newModels) {
-        return new PlanInput(
-                workers,
-                leaving,
-                newModels,
-                current,
-                kvPositions,
-                minKvPositions,
-                distances,
-                published);
-    }
-
-    /** True if the workers serve a complete chain of the model now. */
-    boolean isServed(PlanModel model) {
-        return Chains.minStages(
-                        model.cuts().blockCount(),
-                        workers.stream()
-                                .flatMap(worker -> worker.serving().stream())
-                                .filter(shard -> shard.modelId().equals(model.id()))
-                                .map(AssignedShard::span)
-                                .toList())
-                > 0;
+        return with(workers, leaving, newModels);
     }
 
     /**
@@ -194,14 +133,11 @@ public record PlanInput(
     }
 
     PlanInput withWorkers(List<PlanWorker> newWorkers) {
+        return with(newWorkers, leaving, models);
+    }
+
+    private PlanInput with(List<PlanWorker> staying, List<PlanWorker> going, List<PlanModel> some) {
         return new PlanInput(
-                newWorkers,
-                leaving,
-                models,
-                current,
-                kvPositions,
-                minKvPositions,
-                distances,
-                published);
+                staying, going, some, current, kvPositions, minKvPositions, distances, published);
     }
 }

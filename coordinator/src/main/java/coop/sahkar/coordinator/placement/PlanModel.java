@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.List;
 import java.util.SortedSet;
@@ -26,6 +27,7 @@ import java.util.TreeSet;
  * @param architecture its {@code general.architecture}
  * @param experts the part of its weights that a token reads only in part
  * @param absence whether a worker that has some of its layers may be about to return
+ * @param workload its recent use
  */
 public record PlanModel(
         String id,
@@ -41,7 +43,8 @@ public record PlanModel(
         boolean onDemand,
         String architecture,
         Experts experts,
-        Absence absence) {
+        Absence absence,
+        Workload workload) {
     /** What the absence of a worker rules out for a model; see {@link AbsenceGrace}. */
     public enum Absence {
         /** Nothing. */
@@ -60,37 +63,6 @@ public record PlanModel(
 
     public PlanModel {
         minStages = Math.min(minStages, cuts.units());
-    }
-
-    /** Creates a dense model that waits for no worker. */
-    public PlanModel(
-            String id,
-            String name,
-            ModelFootprint footprint,
-            Cuts cuts,
-            LlamaRelease oldestRelease,
-            int minStages,
-            boolean hasSource,
-            long demand,
-            int sessionPositions,
-            long draftBytes,
-            boolean onDemand,
-            String architecture) {
-        this(
-                id,
-                name,
-                footprint,
-                cuts,
-                oldestRelease,
-                minStages,
-                hasSource,
-                demand,
-                sessionPositions,
-                draftBytes,
-                onDemand,
-                architecture,
-                Experts.NONE,
-                Absence.NONE);
     }
 
     /** Creates a model that is not published yet, for a {@link Forecast}. */
@@ -116,7 +88,8 @@ public record PlanModel(
                 true,
                 architecture,
                 experts,
-                Absence.NONE);
+                Absence.NONE,
+                Workload.NONE);
     }
 
     /** Creates a pinned model without a draft model or a session length limit. */
@@ -141,7 +114,10 @@ public record PlanModel(
                 UNLIMITED,
                 0,
                 false,
-                "");
+                "",
+                Experts.NONE,
+                Absence.NONE,
+                Workload.NONE);
     }
 
     /**
@@ -177,20 +153,33 @@ public record PlanModel(
         return List.copyOf(sizes.reversed());
     }
 
-    PlanModel withoutDraft() {
-        return withDraft(0);
+    Span layers() {
+        return new Span(0, cuts.blockCount());
+    }
+
+    boolean hasRoute(List<Replica> replicas) {
+        return Chains.hasRoute(cuts.blockCount(), replicas);
+    }
+
+    /** Returns the longest session that these replicas hold. */
+    int context(List<Replica> replicas) {
+        return Math.min(sessionPositions, Chains.maxKvCells(cuts.blockCount(), replicas));
     }
 
     /** Returns a copy that reserves this much memory for a draft model at each head. */
     PlanModel withDraft(long bytes) {
-        return with(bytes, absence);
+        return with(bytes, absence, demand, workload);
     }
 
     PlanModel withAbsence(Absence newAbsence) {
-        return with(draftBytes, newAbsence);
+        return with(draftBytes, newAbsence, demand, workload);
     }
 
-    private PlanModel with(long bytes, Absence newAbsence) {
+    PlanModel unused() {
+        return with(draftBytes, absence, 1, Workload.NONE);
+    }
+
+    private PlanModel with(long bytes, Absence newAbsence, long newDemand, Workload use) {
         return new PlanModel(
                 id,
                 name,
@@ -199,12 +188,13 @@ public record PlanModel(
                 oldestRelease,
                 minStages,
                 hasSource,
-                demand,
+                newDemand,
                 sessionPositions,
                 bytes,
                 onDemand,
                 architecture,
                 experts,
-                newAbsence);
+                newAbsence,
+                use);
     }
 }

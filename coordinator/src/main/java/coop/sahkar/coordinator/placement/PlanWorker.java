@@ -1,11 +1,20 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.cost.Correction;
+import coop.sahkar.coordinator.cost.Hardware;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.ModelFootprint;
+import java.util.Collections;
 import java.util.List;
+import java.util.SortedMap;
+import java.util.stream.Stream;
 
 /**
  * A worker as input to the planner.
@@ -22,6 +31,7 @@ import java.util.List;
  * @param diskBytes its disk capacity for shards, including those stored; 0 if not reported
  * @param gpus the GPU memory it contributes in addition
  * @param traits its capabilities and its schedule
+ * @param corrections what was measured of its speed, by model id
  */
 public record PlanWorker(
         String id,
@@ -34,7 +44,8 @@ public record PlanWorker(
         List<HeldShard> onDisk,
         long diskBytes,
         GpuMemory gpus,
-        WorkerTraits traits) {
+        WorkerTraits traits,
+        SortedMap<String, Correction> corrections) {
     /** llama.cpp pads a KV cache up to a multiple of at most this many cells. */
     private static final int KV_CELL_PADDING = 256;
 
@@ -57,12 +68,13 @@ public record PlanWorker(
                 List.of(),
                 0,
                 GpuMemory.NONE,
-                WorkerTraits.NONE);
+                WorkerTraits.NONE,
+                Collections.emptySortedMap());
     }
 
     /** Returns a copy that serves these shards. */
     public PlanWorker serving(List<AssignedShard> shards) {
-        return with(shards, failed, onDisk, gpus, traits);
+        return with(shards, onDisk, gpus, traits, corrections);
     }
 
     /** True if it serves this shard with this KV cache size. */
@@ -79,76 +91,82 @@ public record PlanWorker(
         return false;
     }
 
-    PlanWorker withoutFailures() {
-        return with(serving, List.of(), onDisk, gpus, traits);
+    long lentBytes() {
+        return memoryBytes + gpus.bytes();
     }
 
-    /** Returns a copy that has only its disk. It counts as reporting, so that it keeps no shard. */
-    PlanWorker lendingNothing() {
-        return new PlanWorker(
-                id,
-                0,
-                bytesPerSecond,
-                release,
-                List.of(),
-                List.of(),
-                true,
-                onDisk,
-                diskBytes,
-                GpuMemory.NONE,
-                traits);
+    Hardware hardware() {
+        KvMode mode = KvMode.usualFor(traits::has);
+        return new Hardware(lentBytes(), gpus.bytes(), bytesPerSecond, gpus.bytesPerSecond(), mode);
     }
 
-    /** Returns a copy whose speeds are divided by this factor. */
-    PlanWorker slowedBy(double factor) {
-        return new PlanWorker(
-                id,
-                memoryBytes,
-                divide(bytesPerSecond, factor),
-                release,
-                serving,
-                failed,
-                reporting,
-                onDisk,
-                diskBytes,
-                new GpuMemory(gpus.bytes(), divide(gpus.bytesPerSecond(), factor)),
-                traits);
+    /** Returns the correction for a model; without one, that for another. */
+    Correction correction(String modelId) {
+        return corrections.isEmpty()
+                ? Correction.NONE
+                : corrections.getOrDefault(modelId, corrections.firstEntry().getValue());
     }
 
-    /** An unknown speed stays 0, and a known one above it. */
-    private static long divide(long speed, double factor) {
-        return (long) Math.ceil(speed / factor);
+    /** Returns the memory that a shard takes on it. */
+    long memoryFor(ModelFootprint model, Span span, int kvCells) {
+        KvMode mode = model.modeFor(span, kvCells, lentBytes(), KvMode.usualFor(traits::has));
+        return model.memoryBytes(span, kvCells, mode)
+                + (mayHave(Capability.LAZY_TABLES) ? 0 : model.lazyBytes(span));
+    }
+
+    /** True unless it is known to lack the capability. */
+    boolean mayHave(Capability capability) {
+        return !reporting || traits.has(capability);
+    }
+
+    /** Returns the shards that it serves or has on disk. */
+    Stream<HeldShard> files() {
+        return Stream.concat(
+                onDisk.stream(), serving.stream().map(s -> new HeldShard(s.modelId(), s.span())));
+    }
+
+    boolean stores(HeldShard file) {
+        return files().anyMatch(file::equals);
+    }
+
+    boolean diskHolds(long bytes) {
+        return diskBytes == 0 || bytes <= diskBytes;
+    }
+
+    PlanWorker withCorrections(SortedMap<String, Correction> measured) {
+        return with(serving, onDisk, gpus, traits, measured);
     }
 
     public PlanWorker withOnDisk(List<HeldShard> stored) {
-        return with(serving, failed, stored, gpus, traits);
+        return with(serving, stored, gpus, traits, corrections);
     }
 
     public PlanWorker withGpus(GpuMemory newGpus) {
-        return with(serving, failed, onDisk, newGpus, traits);
+        return with(serving, onDisk, newGpus, traits, corrections);
     }
 
     public PlanWorker withTraits(WorkerTraits newTraits) {
-        return with(serving, failed, onDisk, gpus, newTraits);
+        return with(serving, onDisk, gpus, newTraits, corrections);
     }
 
     private PlanWorker with(
             List<AssignedShard> newServing,
-            List<AssignedShard> newFailed,
             List<HeldShard> newOnDisk,
             GpuMemory newGpus,
-            WorkerTraits newTraits) {
+            WorkerTraits newTraits,
+            SortedMap<String, Correction> newCorrections) {
         return new PlanWorker(
                 id,
                 memoryBytes,
                 bytesPerSecond,
                 release,
                 newServing,
-                newFailed,
+                failed,
                 reporting,
                 newOnDisk,
                 diskBytes,
                 newGpus,
-                newTraits);
+                newTraits,
+                newCorrections);
     }
 }

@@ -1,7 +1,10 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.Span;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** One shard on one worker during planning. Compared by identity. */
 final class PlannedShard {
@@ -9,8 +12,9 @@ final class PlannedShard {
     private final ModelAllocation model;
     private final Span span;
     private final int kvCells;
-    private final long memoryBytes;
     private final long tokenNanos;
+    private long memoryBytes;
+    private int finalCells;
 
     PlannedShard(WorkerAllocation worker, ModelAllocation model, Span span, int kvCells) {
         this.worker = worker;
@@ -18,7 +22,9 @@ final class PlannedShard {
         this.span = span;
         this.kvCells = kvCells;
         this.memoryBytes = model.costs().memoryBytes(span, kvCells, worker);
-        this.tokenNanos = (long) model.costs().time(span, kvCells, worker).busy();
+        StageTime time = model.costs().time(span, kvCells, worker);
+        this.tokenNanos = (long) model.costs().busyNanos(span, time);
+        this.finalCells = kvCells;
     }
 
     WorkerAllocation worker() {
@@ -46,31 +52,41 @@ final class PlannedShard {
         return tokenNanos;
     }
 
-    /** True if the active placement does not have it. */
-    boolean isNew() {
-        return !model.wasAssigned(worker, span, kvCells);
+    /** Returns its entry in the active placement, whose cache may be larger; null if it is new. */
+    @Nullable AssignedShard active() {
+        return worker.assigned(model, span, kvCells);
     }
 
     /** True if its worker reports serving it. */
     boolean isServing() {
-        return worker.serves(this);
+        AssignedShard active = active();
+        return active != null && worker.spec().serves(active);
     }
 
-    /**
-     * True if its model's primary chain does without it, so that another model may take its memory.
-     */
+    /** True if its model does without it, so that another model may take its memory. */
     boolean isSpare() {
-        return model.primary().isEmpty()
-                ? model.replicaCount(span) > 1
-                : !model.primary().contains(this);
+        if (!model.primary().isEmpty()) {
+            return !model.primary().contains(this);
+        }
+        List<PlannedShard> earlier = model.shards().subList(0, model.shards().indexOf(this));
+        return earlier.stream().anyMatch(other -> other.span.equals(span)) && !model.isCovered();
     }
 
-    /** True if both have the same worker, span and KV cache size. */
-    boolean sameAs(PlannedShard other) {
-        return worker == other.worker && span.equals(other.span) && kvCells == other.kvCells;
+    /** Gives it a larger KV cache than the planned one, unless its worker lacks the memory. */
+    void enlarge(int cells) {
+        long extra = model.costs().memoryBytes(span, cells, worker) - memoryBytes;
+        if (extra <= worker.freeBytes() || !worker.isReporting()) {
+            worker.reserve(extra);
+            memoryBytes += extra;
+            finalCells = cells;
+        }
     }
 
-    AssignedShard toAssignedShard() {
-        return new AssignedShard(model.id(), span, kvCells);
+    Replica replica() {
+        return new Replica(worker.spec(), new AssignedShard(model.id(), span, finalCells));
+    }
+
+    static List<Replica> replicas(List<PlannedShard> shards) {
+        return shards.stream().map(PlannedShard::replica).toList();
     }
 }

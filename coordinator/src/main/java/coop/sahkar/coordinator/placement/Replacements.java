@@ -143,7 +143,7 @@ final class Replacements {
             List<WorkerPresence> workers,
             PlacementSnapshot snapshot) {
         long now = snapshot.unixMillis();
-        List<Span> viable = new ArrayList<>();
+        List<Replica> viable = new ArrayList<>();
         Set<String> loading = new TreeSet<>();
         SortedMap<String, ShardStatus> failed = new TreeMap<>();
         long largestBytes = 0;
@@ -157,7 +157,7 @@ final class Replacements {
                 if (shard.phase() == ShardStatus.Phase.FAILED) {
                     failed.put(worker.workerId(), shard);
                 } else {
-                    viable.add(shard.span());
+                    viable.add(new Replica(worker, shard));
                 }
                 if (shard.phase() == ShardStatus.Phase.LOADING) {
                     loading.add(worker.workerId());
@@ -187,7 +187,7 @@ final class Replacements {
                             "Loading did not finish within %s on %s.",
                             SpokenTime.of(attempt.loadingMillis), MarkedText.workers(loading)));
         }
-        if (!failed.isEmpty() && Chains.minStages(model.manifest().blockCount(), viable) == 0) {
+        if (!failed.isEmpty() && !Chains.hasRoute(model.manifest().blockCount(), viable)) {
             fail(attempt, failed.firstKey(), failed.firstEntry().getValue(), now);
         }
     }
@@ -227,17 +227,17 @@ final class Replacements {
     /**
      * Explains, by model id, which replacements would have less context than their predecessors.
      */
-    static Map<String, String> explainLostContexts(PoolState state, Plan plan) {
+    static Map<String, String> explainLostContexts(PoolState state, Target plan) {
         Map<String, String> reasons = new TreeMap<>();
         for (ModelRecord model : state.models().values()) {
-            Plan.ShortContext context = plan.shortContexts().get(model.id());
+            Target.ShortContext context = plan.shortContexts().get(model.id());
             ModelRecord previous = state.predecessor(model).orElse(null);
             if (context == null
                     || previous == null
                     || plan.shortfalls().containsKey(previous.id())) {
                 continue;
             }
-            Plan.ShortContext before = plan.shortContexts().get(previous.id());
+            Target.ShortContext before = plan.shortContexts().get(previous.id());
             int promised = before == null ? state.contextLength(previous) : before.tokens();
             if (context.tokens() < promised) {
                 reasons.put(

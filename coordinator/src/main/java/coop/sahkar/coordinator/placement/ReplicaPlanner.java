@@ -34,13 +34,17 @@ final class ReplicaPlanner {
     /** The rounds in which a model may get a spare chain with new split points. */
     private static final int MAX_ROUNDS = 4;
 
+    private static final Comparator<WorkerAllocation> MOST_FREE_FIRST =
+            Comparator.comparingLong((WorkerAllocation worker) -> -worker.freeBytes())
+                    .thenComparingInt(WorkerAllocation::index);
+
     private final List<ModelAllocation> models;
     private final List<WorkerAllocation> workers;
-    private final ChainPlanner chains;
+    private final PrimaryChains chains;
     private SpanCapacities capacities;
 
     ReplicaPlanner(
-            List<ModelAllocation> models, List<WorkerAllocation> workers, ChainPlanner chains) {
+            List<ModelAllocation> models, List<WorkerAllocation> workers, PrimaryChains chains) {
         this.chains = chains;
         this.models = models;
         this.workers = workers;
@@ -125,7 +129,7 @@ final class ReplicaPlanner {
         }
         changes.undo();
         // Replicas of the other spans may hold the workers that a complete second chain needs.
-        model.shards().stream().filter(ReplicaPlanner::isMovable).toList().forEach(changes::evict);
+        model.shards().stream().filter(PlannedShard::isSpare).toList().forEach(changes::evict);
         if (assignSpare(model, whole, changes)) {
             return true;
         }
@@ -143,13 +147,6 @@ final class ReplicaPlanner {
                                 changes.assign(
                                         model, stage.worker(), stage.span(), chain.kvCells())));
         return spare.isPresent();
-    }
-
-    /** Until a new primary chain serves, the handover may depend on any spare that does. */
-    private static boolean isMovable(PlannedShard shard) {
-        return shard.isSpare()
-                && (!shard.isServing()
-                        || shard.model().primary().stream().allMatch(PlannedShard::isServing));
     }
 
     /** Returns the spans whose only holder is a single point of failure, lowest capacity first. */
@@ -194,7 +191,7 @@ final class ReplicaPlanner {
     }
 
     private void addSecondReplica() {
-        NavigableSet<WorkerAllocation> byFreeMemory = new TreeSet<>(WorkerRoster.MOST_FREE_FIRST);
+        NavigableSet<WorkerAllocation> byFreeMemory = new TreeSet<>(MOST_FREE_FIRST);
         for (ModelAllocation model : models) {
             for (Span span : List.copyOf(model.spans())) {
                 if (StandbyPlanner.isCritical(model, span)) {
@@ -245,7 +242,7 @@ final class ReplicaPlanner {
     private List<PlannedShard> movableReplicas(SpanCapacities.Entry entry) {
         return capacities.model(entry).shards().stream()
                 .filter(shard -> shard.span().equals(entry.span()))
-                .filter(shard -> isMovable(shard) && shard.worker().shards().size() == 1)
+                .filter(shard -> shard.isSpare() && shard.worker().shards().size() == 1)
                 .limit(MAX_TRIES)
                 .toList();
     }

@@ -86,22 +86,17 @@ final class ShortfallMessages {
      * otherwise appear to be downloading forever.
      */
     static SortedMap<String, String> explainUnavailable(PlanInput view) {
-        SortedMap<String, ModelAllocation> models = new TreeMap<>();
-        view.models().stream()
-                .filter(model -> !model.hasSource())
-                .forEach(model ->
-                        models.put(model.id(), new ModelAllocation(model, view.kvModes())));
         SortedMap<String, String> reasons = new TreeMap<>();
-        if (models.isEmpty() || !view.allReporting()) {
+        if (view.models().stream().allMatch(PlanModel::hasSource) || !view.allReporting()) {
             return reasons;
         }
-        PlacementSeeder.markAvailability(view, models);
-        models.forEach((id, model) -> {
-            List<Span> unavailable = model.unobtainableSpans();
-            if (!unavailable.isEmpty()) {
-                reasons.put(id, unavailableMessage(model.spec(), unavailable));
-            }
-        });
+        ModelAllocation.of(view)
+                .forEach((id, model) -> {
+                    List<Span> unavailable = model.unobtainableSpans();
+                    if (!unavailable.isEmpty()) {
+                        reasons.put(id, unavailableMessage(model.spec(), unavailable));
+                    }
+                });
         return reasons;
     }
 

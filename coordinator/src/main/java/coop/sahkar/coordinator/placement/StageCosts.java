@@ -1,19 +1,24 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.cost.Pipeline;
+import coop.sahkar.coordinator.cost.StageTime;
+import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Prices the stages of one model's next chain, in nanoseconds per token. Downloads, reloads and
- * displaced spares are penalties, each a share of the token's time. Valid until a shard changes.
+ * Prices the stages of one model's next chain, in nanoseconds of its typical turn per token of the
+ * response. Downloads, reloads and displaced spares are penalties, each a share of the token's
+ * time. Valid until a shard changes.
  */
 final class StageCosts {
     /** The penalties of a fast model are based on this time, so that they outweigh noise. */
-    private static final double MIN_REFERENCE_NANOS = 20e6;
+    static final double MIN_REFERENCE_NANOS = 20e6;
 
     /** The penalty for downloading the whole model while it is served. */
     private static final double FETCH_PENALTY = 0.05;
@@ -53,20 +58,13 @@ final class StageCosts {
 
     private final ModelAllocation model;
     private final int kvCells;
+    private final Turn turn;
     private final Purpose purpose;
     private final Distances distances;
     private final double referenceNanos;
     private final double nanosPerFetchedByte;
     private final Map<WorkerAllocation, Offer> offers = new LinkedHashMap<>();
-    private final Map<Long, Double> hops = new LinkedHashMap<>();
-
-    /**
-     * The price of one stage.
-     *
-     * @param cost what it adds to a chain's cost
-     * @param splitCost what decides where the boundaries between given workers lie
-     */
-    record Price(double cost, double splitCost) {}
+    private final Map<Long, Long> latencies = new LinkedHashMap<>();
 
     /**
      * Creates the prices.
@@ -82,10 +80,10 @@ final class StageCosts {
         this.purpose = purpose;
         this.model = model;
         this.kvCells = kvCells;
+        this.turn = model.costs().turn(kvCells);
         this.distances = distances;
         this.referenceNanos = Math.max(MIN_REFERENCE_NANOS, tokenNanos);
-        long layerBytes =
-                model.spec().footprint().blockBytes().sum(new Span(0, model.blockCount()));
+        long layerBytes = model.spec().footprint().blockBytes().sum(model.spec().layers());
         this.nanosPerFetchedByte =
                 referenceNanos
                         * ((purpose == Purpose.GROW || purpose == Purpose.IMPROVE)
@@ -110,19 +108,40 @@ final class StageCosts {
         return offers.computeIfAbsent(worker, Offer::new);
     }
 
+    double referenceNanos() {
+        return referenceNanos;
+    }
+
+    Turn turn() {
+        return turn;
+    }
+
     double hopNanos(WorkerAllocation from, WorkerAllocation to) {
-        return from == to
-                ? 0
-                : hops.computeIfAbsent(
-                        (long) from.index() * Integer.MAX_VALUE + to.index(),
-                        _ -> model.costs().hopNanos(distances.micros(from.id(), to.id())));
+        return from == to ? 0 : model.costs().hopNanos(micros(from, to));
+    }
+
+    private long micros(WorkerAllocation from, WorkerAllocation to) {
+        return latencies.computeIfAbsent(
+                (long) from.index() * Integer.MAX_VALUE + to.index(),
+                _ -> distances.micros(from.id(), to.id()));
+    }
+
+    /** Returns the times of a chain in any turn. */
+    Pipeline pipeline(List<Chain.Stage> stages, Turn someTurn) {
+        List<Pipeline.Stage> timed = new ArrayList<>(stages.size());
+        for (int i = 0; i < stages.size(); i++) {
+            WorkerAllocation worker = stages.get(i).worker();
+            long micros = micros(worker, stages.get((i + 1) % stages.size()).worker());
+            timed.add(new Pipeline.Stage(of(worker).time(stages.get(i).span(), someTurn), micros));
+        }
+        return new Pipeline(timed, model.spec().footprint().buffers().width());
     }
 
     /** Prices a chain. Its stages must fit. */
     Chain chain(List<Chain.Stage> stages) {
-        double cost = hopNanos(stages);
+        double cost = pipeline(stages, turn).nanos(turn) / turn.responseTokens();
         for (Chain.Stage stage : stages) {
-            cost += of(stage.worker()).price(stage.span()).cost();
+            cost += of(stage.worker()).penalty(stage.span());
         }
         return new Chain(List.copyOf(stages), kvCells, cost);
     }
@@ -157,7 +176,10 @@ final class StageCosts {
             this.fixedBytes = fixed.stream().mapToLong(PlannedShard::memoryBytes).sum();
             this.unusedBytes =
                     worker.freeBytes() + own.stream().mapToLong(PlannedShard::memoryBytes).sum();
-            this.maxBytes = purpose == Purpose.SPARE ? Long.MAX_VALUE : model.memoryLimit(worker);
+            this.maxBytes =
+                    purpose == Purpose.SPARE
+                            ? Long.MAX_VALUE
+                            : model.memoryLimits.getOrDefault(worker.id(), Long.MAX_VALUE);
         }
 
         long roomBytes() {
@@ -186,7 +208,7 @@ final class StageCosts {
         }
 
         boolean fits(Span span) {
-            return kept(span) != null
+            return (kept(span) != null && (!model.needsImages || worker.supportsImages(span)))
                     || (model.costs().memoryBytes(span, kvCells, worker) <= roomBytes()
                             && worker.accepts(model, span, fixed)
                             && worker.mayDownload(model, span)
@@ -196,21 +218,30 @@ final class StageCosts {
                             && model.isObtainable(span));
         }
 
-        SpanCosts.TokenTime time(Span span) {
-            return model.costs()
-                    .time(span, kvCells, worker, fixedBytes, model.costs().typicalDepth(kvCells));
+        StageTime time(Span span, Turn someTurn) {
+            return model.costs().time(span, kvCells, worker, fixedBytes, someTurn);
         }
 
-        Price price(Span span) {
-            SpanCosts.TokenTime time = time(span);
-            double penalty = penalty(span);
-            double imbalance = time.busy() * model.costs().workShare(span);
+        /** Returns what a span adds to the cost of a chain whose stages do not overlap. */
+        double price(Span span) {
+            return time(span, turn).perToken(turn) + penalty(span);
+        }
+
+        /**
+         * Returns the cost that decides where boundaries lie. The slowest stage paces a pipelined
+         * prompt, but a split needs a sum. Times that are weighted by their shares of the work add
+         * up to the least, and to that pace, when all stages take equally long.
+         */
+        double splitCost(Span span, boolean pipelined) {
+            StageTime time = time(span, turn);
+            double share = model.costs().workShare(span);
+            double imbalance = model.costs().busyNanos(span, time) * share;
             // A split that the publisher asked for is meant to spread the work.
-            double split =
-                    model.spec().minStages() > 1
-                            ? imbalance
-                            : time.decode() + BALANCE_WEIGHT * imbalance;
-            return new Price(time.decode() + penalty, split + penalty);
+            if (model.spec().minStages() > 1) {
+                return imbalance + penalty(span);
+            }
+            double prompt = (time.perToken(turn) - time.decode()) * (pipelined ? share : 1);
+            return time.decode() + prompt + BALANCE_WEIGHT * imbalance + penalty(span);
         }
 
         private double penalty(Span span) {

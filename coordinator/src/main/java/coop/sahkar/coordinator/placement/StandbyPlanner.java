@@ -5,6 +5,8 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 
 /**
  * Adds standby replicas for spans with a single holder when no worker outside the model has memory
@@ -12,8 +14,8 @@ import java.util.Optional;
  * smaller KV cache. A worker that can appear only once in a route takes a second span only if its
  * own span has other replicas that suffice without it.
  *
- * <p>This is the last allocation step and uses leftover memory: nothing else relies on a standby
- * shard, and it yields to any other shard.
+ * <p>It uses leftover memory: nothing else relies on a standby shard, and it yields to any other
+ * shard.
  */
 final class StandbyPlanner {
     /** The maximum number of standby shards per model. */
@@ -25,33 +27,15 @@ final class StandbyPlanner {
     private final boolean multiStage;
     private final boolean allowNew;
 
-    private StandbyPlanner(
-            ModelAllocation model,
-            List<WorkerAllocation> workers,
-            PlanInput input,
-            boolean allowNew) {
+    /**
+     * Until all workers have reported, it only keeps standbys: new ones might be undone at once.
+     */
+    StandbyPlanner(ModelAllocation model, List<WorkerAllocation> workers, PlanInput input) {
         this.model = model;
         this.workers = workers;
         this.minCells = input.minKvPositions();
         this.multiStage = input.supportsMultiStage();
-        this.allowNew = allowNew;
-    }
-
-    /**
-     * Adds standby replicas with the largest KV cache that lets every span have one. Only existing
-     * standbys are kept while the model is not yet served (new ones would delay the first copy) or
-     * some workers have not reported (they might be undone at once).
-     */
-    static void add(ModelAllocation model, List<WorkerAllocation> workers, PlanInput input) {
-        boolean served = model.isServed(new Span(0, model.blockCount()));
-        new StandbyPlanner(
-                        model,
-                        workers,
-                        input,
-                        served
-                                && input.allReporting()
-                                && model.transition() != ModelAllocation.Transition.POSTPONED)
-                .add();
+        this.allowNew = input.allReporting();
     }
 
     /**
@@ -62,13 +46,14 @@ final class StandbyPlanner {
      */
     static int cellsAfterLoss(
             ModelAllocation model, List<WorkerAllocation> workers, PlanInput input) {
-        StandbyPlanner planner = new StandbyPlanner(model, workers, input, true);
+        StandbyPlanner planner = new StandbyPlanner(model, workers, input);
         planner.assignStandbys(model.kvCells());
         planner.add();
         return cellsAfterLoss(model);
     }
 
-    private void add() {
+    /** Adds standby replicas with the largest KV cache that lets every span have one. */
+    void add() {
         List<PlannedShard> best = List.of();
         for (int cells = model.kvCells(); cells >= minCells && hasCriticalSpan(); cells /= 2) {
             List<PlannedShard> assigned = assignStandbys(cells);
@@ -134,7 +119,12 @@ final class StandbyPlanner {
         }
         for (PlannedShard shard : model.shards()) {
             if (shard.span().equals(span)) {
-                return !Redundancy.survivesLossOf(model, shard.worker());
+                Set<Span> remaining = new TreeSet<>(model.spans());
+                shard.worker().shards().stream()
+                        .filter(lost ->
+                                lost.model() == model && model.replicaCount(lost.span()) == 1)
+                        .forEach(lost -> remaining.remove(lost.span()));
+                return Chains.minStages(model.blockCount(), remaining) == 0;
             }
         }
         return false;
@@ -150,7 +140,8 @@ final class StandbyPlanner {
                 .min(
                         Comparator.comparing((WorkerAllocation worker) ->
                                         span.isHead() || holdsHead(worker, model))
-                                .thenComparing(worker -> !model.wasAssigned(worker, span, cells))
+                                .thenComparing(
+                                        worker -> worker.assigned(model, span, cells) == null)
                                 .thenComparingLong(worker -> worker.missingBytes(model, span))
                                 .thenComparingInt(worker -> worker.shardCount(model))
                                 .thenComparingLong(worker -> -worker.freeBytes())
@@ -158,7 +149,7 @@ final class StandbyPlanner {
     }
 
     private boolean isEligible(WorkerAllocation worker, Span span, int cells) {
-        return (allowNew || model.wasAssigned(worker, span, cells))
+        return (allowNew || worker.assigned(model, span, cells) != null)
                 && model.canAssignAdditional(worker, span, cells, multiStage);
     }
 

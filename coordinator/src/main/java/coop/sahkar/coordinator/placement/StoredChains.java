@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -31,14 +32,14 @@ final class StoredChains {
                         .add(shard));
     }
 
-    /** Returns the cheapest complete chain, if possible with this many stages; empty if none. */
-    List<Chain.Stage> complete(int minStages) {
+    /** Returns the cheapest complete chain, if possible with this many stages. */
+    Optional<Chain> complete(int minStages) {
         return search(false).stream()
+                .map(prefix -> costs.chain(prefix.stages()))
                 .min(
-                        Comparator.comparingInt(
-                                prefix -> -Math.min(minStages, prefix.stages().size())))
-                .map(Prefix::stages)
-                .orElse(List.of());
+                        Comparator.comparingInt((Chain chain) ->
+                                        -Math.min(minStages, chain.stages().size()))
+                                .thenComparingLong(chain -> Math.round(chain.cost())));
     }
 
     /** Returns the stages of the cheapest chain, if layers that no shard has are downloaded. */
@@ -55,7 +56,7 @@ final class StoredChains {
             int layer = beams.firstKey();
             List<Prefix> beam = beams.pollFirstEntry().getValue();
             for (Chain.Stage next : byFirstLayer.getOrDefault(layer, List.of())) {
-                double cost = costs.of(next.worker()).price(next.span()).cost();
+                double cost = costs.of(next.worker()).price(next.span());
                 beam.forEach(prefix -> extend(beams, prefix, next, cost));
             }
             if (gaps) {

@@ -1,12 +1,12 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.coordinator.cost.Hardware;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
-import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -20,11 +20,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The mutable state of one worker during planning: its assigned shards and remaining memory. */
 final class WorkerAllocation {
-    /** The throughput assumed for a worker that has not measured its own. */
-    private static final long DEFAULT_BYTES_PER_SECOND = 4_000_000_000L;
-
-    /** Speeds are quantized to this many steps per doubling. */
-    private static final int STEPS_PER_DOUBLING = 8;
 
     /** A canonical order, so that equivalent plans compare equal. */
     static final Comparator<AssignedShard> SHARD_ORDER =
@@ -33,9 +28,9 @@ final class WorkerAllocation {
     private final PlanWorker worker;
     private final int index;
     private final long spareDiskBytes;
-    private final long bytesPerSecond;
+    private final Hardware hardware;
+    private final List<AssignedShard> assigned;
 
-    private final long gpuBytesPerSecond;
     private final List<PlannedShard> shards = new ArrayList<>(2);
     private final Map<String, SortedSet<Span>> versions = new TreeMap<>();
     private long freeBytes;
@@ -44,31 +39,26 @@ final class WorkerAllocation {
     /**
      * Creates a worker with no shards.
      *
-     * @param index the worker's position among all workers, sorted by id
+     * @param index its position among all workers, sorted by id
+     * @param assigned its shards in the active placement
+     * @param spareDiskBytes see {@link PlanInput#spareDiskBytes}
      */
-    WorkerAllocation(PlanWorker worker, int index) {
-        this(worker, index, Long.MAX_VALUE);
-    }
-
-    /**
-     * Creates a worker with a limit on optional downloads; see {@link PlanInput#spareDiskBytes}.
-     */
-    WorkerAllocation(PlanWorker worker, int index, long spareDiskBytes) {
-        this.spareDiskBytes = spareDiskBytes;
+    WorkerAllocation(
+            PlanWorker worker, int index, List<AssignedShard> assigned, long spareDiskBytes) {
         this.worker = worker;
         this.index = index;
-        this.freeBytes = memoryBytes();
-        this.bytesPerSecond = quantizeSpeed(worker.bytesPerSecond());
-
-        this.gpuBytesPerSecond = quantizeSpeed(worker.gpus().bytesPerSecond());
+        this.assigned = assigned;
+        this.spareDiskBytes = spareDiskBytes;
+        this.hardware = worker.hardware();
+        this.freeBytes = worker.lentBytes();
     }
 
-    /** Quantizes a measured speed, so that measurement noise does not change the plan. */
-    private static long quantizeSpeed(long measured) {
-        long speed = measured > 0 ? measured : DEFAULT_BYTES_PER_SECOND;
-        double doublings = Math.log((double) speed) / Math.log(2);
-        double steps = Math.round(doublings * STEPS_PER_DOUBLING);
-        return Math.max(1, Math.round(Math.pow(2, steps / STEPS_PER_DOUBLING)));
+    PlanWorker spec() {
+        return worker;
+    }
+
+    Hardware hardware() {
+        return hardware;
     }
 
     String id() {
@@ -79,27 +69,9 @@ final class WorkerAllocation {
         return index;
     }
 
-    /** True unless the worker is known to support only one stage per route. */
-    boolean supportsMultiStage() {
-        return mayHave(Capability.SEVERAL_STAGES);
-    }
-
-    long gpuBytes() {
-        return worker.gpus().bytes();
-    }
-
-    KvMode usualKvMode() {
-        return KvMode.usualFor(worker.traits()::has);
-    }
-
-    /** False if it is known to count a table that stays on disk as memory. */
-    boolean hasLazyTables() {
-        return mayHave(Capability.LAZY_TABLES);
-    }
-
     /** Returns the host and GPU memory it contributes. */
     long memoryBytes() {
-        return worker.memoryBytes() + worker.gpus().bytes();
+        return worker.lentBytes();
     }
 
     /** Memory left for shards: none at the shard limit, and negative beyond it. */
@@ -112,34 +84,28 @@ final class WorkerAllocation {
         return shards.size() >= Limits.MAX_ASSIGNED_SHARDS;
     }
 
-    /**
-     * Returns its throughput in weight bytes per second: that of its GPUs if it has any, assuming
-     * the weights fit there.
-     */
     long bytesPerSecond() {
-        return gpuBytes() > 0 ? gpuBytesPerSecond : bytesPerSecond;
-    }
-
-    long cpuBytesPerSecond() {
-        return bytesPerSecond;
-    }
-
-    long gpuBytesPerSecond() {
-        return gpuBytesPerSecond;
+        return hardware.bytesPerSecond();
     }
 
     List<PlannedShard> shards() {
         return shards;
     }
 
-    /** Returns its shards as placement entries, in canonical order. */
-    List<AssignedShard> assignedShards() {
-        List<AssignedShard> assigned = new ArrayList<>(shards.size());
-        for (PlannedShard shard : shards) {
-            assigned.add(shard.toAssignedShard());
-        }
-        assigned.sort(SHARD_ORDER);
+    List<AssignedShard> assigned() {
         return assigned;
+    }
+
+    /** Returns this shard in the active placement, or null. */
+    @Nullable AssignedShard assigned(ModelAllocation model, Span span, int kvCells) {
+        for (AssignedShard shard : assigned) {
+            if (shard.span().equals(span)
+                    && shard.modelId().equals(model.id())
+                    && model.plannedCells(shard) == kvCells) {
+                return shard;
+            }
+        }
+        return null;
     }
 
     boolean isIdle() {
@@ -199,40 +165,30 @@ final class WorkerAllocation {
         for (AssignedShard failed : worker.failed()) {
             boolean within =
                     span.first() <= failed.span().first() && failed.span().end() <= span.end();
-            if (within && failed.modelId().equals(model.id())) {
+            if (within && failed.modelId().equals(model.id()) && !model.ignoresFailures) {
                 return false;
             }
         }
-        return hasDiskSpace(model, span, beside)
-                && (!model.requiresImageSupport() || supportsImages(span));
+        return hasDiskSpace(model, span, beside) && (!model.needsImages || supportsImages(span));
     }
 
     /** True unless it is known to be unable to serve the span for requests with images. */
     boolean supportsImages(Span span) {
-        return span.isHead() ? encodesImages() : computesImageRows();
-    }
-
-    boolean computesImageRows() {
-        return mayHave(Capability.IMAGE_ROWS);
-    }
-
-    boolean encodesImages() {
-        return computesImageRows() && mayHave(Capability.IMAGE_ENCODER);
-    }
-
-    private boolean mayHave(Capability capability) {
-        return !worker.reporting() || worker.traits().has(capability);
+        return worker.mayHave(Capability.IMAGE_ROWS)
+                && (!span.isHead() || worker.mayHave(Capability.IMAGE_ENCODER));
     }
 
     private boolean hasDiskSpace(ModelAllocation model, Span span, List<PlannedShard> beside) {
         return model.costs().weightBytes(span)
                         <= freeDiskBytes(model.costs().lazyBytes(span), beside)
-                || hasOnDisk(model.id(), span);
+                || (storedSpans(model.id()).contains(span)
+                        && beside.stream()
+                                .allMatch(other -> worker.stores(other.replica().file())));
     }
 
     /** False for a download that should wait for an absent worker to return. */
     boolean mayDownload(ModelAllocation model, Span span) {
-        return switch (model.absence()) {
+        return switch (model.absence) {
             case NONE -> true;
             case RECENT -> fitsBesideStored(model, span) || missingBytes(model, span) == 0;
             case BRIEF -> missingBytes(model, span) == 0;
@@ -241,7 +197,7 @@ final class WorkerAllocation {
 
     private boolean fitsBesideStored(ModelAllocation model, Span span) {
         long stored = storedSpans(model.id()).stream().mapToLong(model.costs()::weightBytes).sum();
-        return stored == 0 || diskHolds(stored + model.costs().weightBytes(span));
+        return stored == 0 || worker.diskHolds(stored + model.costs().weightBytes(span));
     }
 
     /**
@@ -250,15 +206,6 @@ final class WorkerAllocation {
     boolean hasSpareDisk(ModelAllocation model, Span span) {
         return model.costs().weightBytes(span) <= spareDiskBytes
                 || storedSpans(model.id()).contains(span);
-    }
-
-    boolean supportsPrefetch() {
-        return worker.traits().has(Capability.PREFETCH);
-    }
-
-    /** True if its disk holds this many bytes of shards. */
-    boolean diskHolds(long bytes) {
-        return worker.diskBytes() == 0 || bytes <= worker.diskBytes();
     }
 
     /** Returns the bytes of a span's layers that are in none of its stored shards. */
@@ -334,14 +281,9 @@ final class WorkerAllocation {
     private Map<String, SortedSet<Span>> stored() {
         if (stored == null) {
             Map<String, SortedSet<Span>> all = new TreeMap<>();
-            worker.onDisk()
-                    .forEach(held ->
-                            all.computeIfAbsent(held.modelId(), _ -> new TreeSet<>())
-                                    .add(held.span()));
-            worker.serving()
-                    .forEach(shard ->
-                            all.computeIfAbsent(shard.modelId(), _ -> new TreeSet<>())
-                                    .add(shard.span()));
+            for (HeldShard file : worker.files().toList()) {
+                all.computeIfAbsent(file.modelId(), _ -> new TreeSet<>()).add(file.span());
+            }
             stored = all;
         }
         return stored;
@@ -349,25 +291,6 @@ final class WorkerAllocation {
 
     boolean hasStoredShards() {
         return !worker.onDisk().isEmpty();
-    }
-
-    boolean hasOnDisk(String modelId, Span span) {
-        return worker.onDisk().contains(new HeldShard(modelId, span));
-    }
-
-    /** True if it reports serving the span, with any KV cache size. */
-    boolean serves(String modelId, Span span) {
-        for (AssignedShard shard : worker.serving()) {
-            if (shard.modelId().equals(modelId) && shard.span().equals(span)) {
-                return true;
-            }
-        }
-        return false;
-    }
-
-    /** True if it reports serving this shard, so that no reload is needed. */
-    boolean serves(PlannedShard wanted) {
-        return worker.serves(wanted.toAssignedShard());
     }
 
     /** True if its serving state comes from its own reports rather than being assumed. */
@@ -380,7 +303,7 @@ final class WorkerAllocation {
         freeBytes -= shard.memoryBytes();
     }
 
-    /** Keeps memory from new shards; a negative amount gives it back. */
+    /** Takes the memory by which one of its shards grows. */
     void reserve(long bytes) {
         freeBytes -= bytes;
     }

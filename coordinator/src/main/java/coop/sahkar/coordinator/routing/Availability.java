@@ -50,6 +50,11 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                 return stalledReplacement(name, readiness, problem.get());
             }
         }
+        if (plan.isDraining(model.id()) && plan.isMoving(model.id())) {
+            MarkedText why = MarkedText.format("%s reloads once its responses have ended.", name);
+            return new Availability(
+                    ModelState.MODEL_STATE_LOADING, 0, new Readiness(false, 0, List.of(), why));
+        }
         if (plan.isDraining(model.id())) {
             return waiting(name, List.of());
         }

@@ -73,4 +73,9 @@ final class DeferredDrains implements PlanOutcome {
     public boolean isFrozen() {
         return plan.isFrozen();
     }
+
+    @Override
+    public boolean isMoving(String modelId) {
+        return plan.isMoving(modelId);
+    }
 }

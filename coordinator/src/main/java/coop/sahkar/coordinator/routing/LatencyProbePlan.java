@@ -20,18 +20,14 @@ import java.util.TreeSet;
  * Chooses the peers whose latency each worker should measure: those that could be the next stage
  * after one of its own, and for a tail the heads. If there are too many, half are the nearest known
  * peers and half rotate each round, so that the worker eventually finds the nearest ones. A worker
- * that takes part in direct links also gets relayed peers and, while it has no shards in a small
- * pool, all others, so that the planner can order a new chain. Pure.
+ * that takes part in direct links also gets relayed peers and, in a small pool, all others while it
+ * has no shards or the pool has requests, so that the planner can order a new chain. Pure.
  */
 public final class LatencyProbePlan {
     /** The interval between a worker's measurement rounds. */
     public static final int INTERVAL_MILLIS = 10_000;
 
-    /**
-     * With fewer workers every order makes the same ring, and with more the planner orders none.
-     */
-    private static final int MIN_ORDERED_WORKERS = 4;
-
+    /** In a larger pool, a worker measures only the peers of its own shards. */
     private static final int MAX_ORDERED_WORKERS = 16;
 
     private static final int NEAREST_PEERS = Limits.MAX_MEASURED_PEERS / 2;
@@ -42,6 +38,7 @@ public final class LatencyProbePlan {
     private final SortedMap<String, WorkerPresence> presence;
     private final LatencyTable latencies;
     private final long nowMillis;
+    private final boolean hasServedTurns;
 
     public LatencyProbePlan(
             PoolState state,
@@ -52,6 +49,10 @@ public final class LatencyProbePlan {
         this.presence = presence;
         this.latencies = latencies;
         this.nowMillis = nowMillis;
+        this.hasServedTurns =
+                presence.values().stream()
+                        .flatMap(worker -> worker.shards().stream())
+                        .anyMatch(shard -> shard.turns().turns() > 0);
         for (WorkerPresence worker : presence.values()) {
             for (ShardStatus shard : worker.shards()) {
                 if (shard.serving()) {
@@ -124,8 +125,7 @@ public final class LatencyProbePlan {
             return candidates;
         }
         if (directLinks
-                && worker.shards().isEmpty()
-                && presence.size() >= MIN_ORDERED_WORKERS
+                && (worker.shards().isEmpty() || hasServedTurns)
                 && presence.size() <= MAX_ORDERED_WORKERS) {
             candidates.addAll(presence.keySet());
         }

@@ -10,8 +10,13 @@ public interface PlanOutcome {
      */
     String reason(String modelId);
 
-    /** True if the model accepts no new requests, because another one waits for its memory. */
+    /** True if the model accepts no new requests, because it is about to be unloaded. */
     boolean isDraining(String modelId);
+
+    /** True if the model is changing its shards, rather than giving way to another. */
+    default boolean isMoving(String modelId) {
+        return false;
+    }
 
     /**
      * Returns why a replacement is no longer being loaded; empty if it is, or is no replacement.

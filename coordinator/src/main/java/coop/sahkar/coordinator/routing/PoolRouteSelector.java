@@ -104,8 +104,9 @@ public final class PoolRouteSelector implements RouteSelector {
                 RouteCriteria.of(
                                 positions,
                                 request.prefer(),
-                                request.affinityBonusMicros(),
+                                affinityBonusMicros(request, offers),
                                 id.low())
+                        .withPrompt(request.kv().expectedTokens(), model.manifest().width())
                         .withMultiStage(needs.multiStageWorkers());
         List<StageOffer> draining = needs.capable(candidates(needs, request, Phase.DRAINING));
         Optional<Router.Route> route =
@@ -158,6 +159,21 @@ public final class PoolRouteSelector implements RouteSelector {
                         proven.size() < staying.size() ? search.apply(proven) : Optional.empty())
                 .or(() -> search.apply(staying))
                 .or(() -> search.apply(offers));
+    }
+
+    /**
+     * A shared prefix on a busy machine that holds the whole model counts only with the time to
+     * compute it. Otherwise all chats with one system prompt would queue there.
+     */
+    private static long affinityBonusMicros(RouteQuery request, List<StageOffer> offers) {
+        boolean shares =
+                request.session() == null
+                        && request.prefer().size() == 1
+                        && request.affinityBonusMicros() == RouteQuery.AFFINITY_BONUS_MICROS
+                        && offers.stream()
+                                .filter(request.prefer().getFirst()::matches)
+                                .anyMatch(offer -> offer.sessions() > 0);
+        return shares ? 0 : request.affinityBonusMicros();
     }
 
     private List<StageOffer> candidates(RouteRequirements needs, RouteQuery request, Phase phase) {

@@ -14,13 +14,17 @@ import java.util.TreeSet;
  * @param seed breaks ties between replicas of nearly equal cost
  * @param multiStageWorkers workers that can serve several stages of a route made up only of such
  *     workers
+ * @param promptTokens the length of the prompt, with its cached part; 0 if unknown
+ * @param width the values in a row of the model
  */
 public record RouteCriteria(
         int positions,
         List<PreferredStage> prefer,
         long affinityBonusMicros,
         long seed,
-        SortedSet<String> multiStageWorkers) {
+        SortedSet<String> multiStageWorkers,
+        int promptTokens,
+        int width) {
     public RouteCriteria {
         prefer = List.copyOf(prefer);
         multiStageWorkers = new TreeSet<>(multiStageWorkers);
@@ -28,12 +32,12 @@ public record RouteCriteria(
 
     /** Returns criteria that require only this many free positions. */
     static RouteCriteria capacityOnly(int positions) {
-        return new RouteCriteria(positions, List.of(), 0, 0, new TreeSet<>());
+        return new RouteCriteria(positions, List.of(), 0, 0, new TreeSet<>(), 0, 0);
     }
 
     static RouteCriteria of(
             int positions, List<PreferredStage> prefer, long bonusMicros, long seed) {
-        return new RouteCriteria(positions, prefer, bonusMicros, seed, new TreeSet<>());
+        return new RouteCriteria(positions, prefer, bonusMicros, seed, new TreeSet<>(), 0, 0);
     }
 
     boolean isPreferred(StageOffer offer) {
@@ -52,6 +56,12 @@ public record RouteCriteria(
 
     /** Returns a copy in which these workers can serve several stages. */
     RouteCriteria withMultiStage(SortedSet<String> workerIds) {
-        return new RouteCriteria(positions, prefer, affinityBonusMicros, seed, workerIds);
+        return new RouteCriteria(
+                positions, prefer, affinityBonusMicros, seed, workerIds, promptTokens, width);
+    }
+
+    RouteCriteria withPrompt(int tokens, int rowWidth) {
+        return new RouteCriteria(
+                positions, prefer, affinityBonusMicros, seed, multiStageWorkers, tokens, rowWidth);
     }
 }

@@ -10,9 +10,10 @@ import java.util.TreeMap;
 
 /**
  * Finds the chain of shards that covers a model exactly once with the shortest round trip per
- * token: the stage costs, the links between stages, and the link from the tail back to the head. A
- * worker serves several stages only if all workers of the route support that, and there is no other
- * chain or this one has the session cached. Pure.
+ * token: the stage costs, the links between stages, and the link from the tail back to the head.
+ * Among the best chains of all heads, the time for the prompt counts too. A worker serves several
+ * stages only if all workers of the route support that, and there is no other chain or this one has
+ * the session cached. Pure.
  *
  * <p>This is a shortest path over (worker, layer). Only the cheapest few replicas of each span are
  * considered, so that the work does not grow quadratically with the number of replicas.
@@ -28,7 +29,7 @@ public final class Router {
      * A route and its cost.
      *
      * @param stages in layer order
-     * @param micros the cost of one token's round trip
+     * @param micros the cost of the turn, per token of its response
      */
     public record Route(List<StageOffer> stages, long micros) {
         public Route {
@@ -85,10 +86,13 @@ public final class Router {
                     .forEach(head -> graph.bestFrom(head).ifPresent(routes::add));
         }
         return routes.stream()
-                .min(
-                        Comparator.comparingLong(RouteGraph.PartialRoute::micros)
-                                .thenComparing(RouteGraph.PartialRoute::workerIds))
-                .map(path -> new Route(path.stages(), path.micros()));
+                .sorted(Comparator.comparing(RouteGraph.PartialRoute::workerIds))
+                .map(path ->
+                        new Route(
+                                path.stages(),
+                                path.micros()
+                                        + StageCost.promptMicros(path.stages(), terms, linkCosts)))
+                .min(Comparator.comparingLong(Route::micros));
     }
 
     /** Returns the cheapest eligible offers of each span, sorted by first layer. */

@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.cost.Pipeline;
+import java.util.ArrayList;
+import java.util.List;
+
 /**
  * Estimates a stage's cost per token, in microseconds. Pure.
  *
@@ -14,7 +18,7 @@ package coop.sahkar.coordinator.routing;
  */
 final class StageCost {
     /** The cost of a hop apart from network latency: serialization and waiting for a batch. */
-    static final long HOP_MICROS = 500;
+    static final long HOP_MICROS = Pipeline.HOP_NANOS / 1_000;
 
     /** This many concurrent sessions double a stage's cost. */
     private static final int SESSIONS_TO_DOUBLE = 4;
@@ -29,9 +33,6 @@ final class StageCost {
 
     private static final int TYPICAL_RESPONSE_TOKENS = 256;
 
-    /** A prompt's rows are this much cheaper than generated tokens on a CPU; a GPU gains more. */
-    private static final int PREFILL_SPEEDUP = 4;
-
     /** A home's uplink takes about this long for a row, however fast the stage is. */
     private static final long MIN_ROW_MICROS = 1_000;
 
@@ -39,7 +40,27 @@ final class StageCost {
 
     /** Estimates how long a stage takes for this many rows of a prompt. */
     static long prefillMicros(StageOffer offer, int rows) {
-        return rows * Math.max(MIN_ROW_MICROS, offer.computeMicros() / PREFILL_SPEEDUP);
+        return Math.max(rows * MIN_ROW_MICROS, (long) (offer.time().prefill(rows) / 1e3));
+    }
+
+    /** Returns a route's cost for the new part of the prompt, which its stages pipeline. */
+    static long promptMicros(List<StageOffer> route, RouteCriteria terms, LinkCosts links) {
+        int rows = terms.promptTokens() - terms.cachedTokens();
+        if (rows <= 0) {
+            return 0;
+        }
+        List<Pipeline.Stage> stages = new ArrayList<>();
+        int sessions = 0;
+        for (int i = 0; i < route.size(); i++) {
+            StageOffer from = route.get(i);
+            StageOffer to = route.get((i + 1) % route.size());
+            boolean oneMachine = MeasuredLinkCosts.isSameMachine(from.endpoint(), to.endpoint());
+            stages.add(new Pipeline.Stage(from.time(), oneMachine ? 0 : links.micros(from, to)));
+            sessions = Math.max(sessions, from.sessions());
+        }
+        double micros = new Pipeline(stages, terms.width()).promptNanos(rows) / 1e3;
+        return (long)
+                (micros * (1 + (double) sessions / SESSIONS_TO_DOUBLE) / TYPICAL_RESPONSE_TOKENS);
     }
 
     /**
@@ -63,7 +84,10 @@ final class StageCost {
                 reusesCache
                         ? 0
                         : prefillMicros(offer, terms.cachedTokens()) / TYPICAL_RESPONSE_TOKENS;
-        long affinityBonus = preferred ? terms.affinityBonusMicros() + compute : 0;
+        long affinityBonus =
+                preferred && terms.affinityBonusMicros() > 0
+                        ? terms.affinityBonusMicros() + compute
+                        : 0;
         return HOP_MICROS + load + noise + recompute - affinityBonus;
     }
 

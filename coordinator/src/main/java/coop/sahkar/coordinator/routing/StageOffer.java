@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.cost.StageEstimator;
+import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.Span;
 
@@ -9,7 +11,7 @@ import coop.sahkar.proto.Span;
  * @param workerId the worker that serves it
  * @param endpoint the worker's address, or its relay address if it is not directly reachable
  * @param span the layer range
- * @param computeMicros the time per token with no other sessions
+ * @param time its times with no other sessions
  * @param kvCells the KV cache capacity in positions; 0 if unknown
  * @param freePositions the free KV positions; {@link #UNKNOWN} if not reported
  * @param sessions sessions competing for the worker's compute, including those just routed there;
@@ -20,7 +22,7 @@ public record StageOffer(
         String workerId,
         String endpoint,
         Span span,
-        long computeMicros,
+        StageTime time,
         int kvCells,
         long freePositions,
         int sessions,
@@ -28,6 +30,32 @@ public record StageOffer(
 
     /** The worker has not reported its free capacity. */
     static final long UNKNOWN = -1;
+
+    /** Creates an offer of which only a token's time is known. */
+    public StageOffer(
+            String workerId,
+            String endpoint,
+            Span span,
+            long computeMicros,
+            int kvCells,
+            long freePositions,
+            int sessions,
+            int queuedRows) {
+        this(
+                workerId,
+                endpoint,
+                span,
+                StageEstimator.ofToken(1e3 * computeMicros),
+                kvCells,
+                freePositions,
+                sessions,
+                queuedRows);
+    }
+
+    /** Returns the time per token with no other sessions. */
+    long computeMicros() {
+        return Math.round(time.decode() / 1e3);
+    }
 
     /** True unless the shard is known to lack capacity for that many positions. */
     boolean hasCapacity(int positions) {
@@ -50,7 +78,7 @@ public record StageOffer(
                         workerId,
                         endpoint,
                         span,
-                        computeMicros,
+                        time,
                         kvCells,
                         Math.min(kvCells, freePositions + positions),
                         sessions,
@@ -60,6 +88,6 @@ public record StageOffer(
     /** Returns the same shard with no sessions. */
     StageOffer withoutLoad() {
         long capacity = kvCells > 0 ? kvCells : UNKNOWN;
-        return new StageOffer(workerId, endpoint, span, computeMicros, kvCells, capacity, 0, 0);
+        return new StageOffer(workerId, endpoint, span, time, kvCells, capacity, 0, 0);
     }
 }

@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.cost.Hardware;
+import coop.sahkar.coordinator.cost.StageEstimator;
+import coop.sahkar.coordinator.cost.StageTime;
+import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -10,7 +14,6 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.memory.KvMode;
-import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -20,7 +23,6 @@ import java.util.TreeSet;
 
 /** Lists the shards of one model that live workers can offer as route stages. Pure. */
 final class StageOffers {
-    private static final long DEFAULT_BYTES_PER_SECOND = 4_000_000_000L;
 
     /**
      * The weight of a session in another shard of the same worker. It competes for compute like a
@@ -28,11 +30,6 @@ final class StageOffers {
      * large batches.
      */
     private static final int OTHER_SHARD_WEIGHT = 2;
-
-    /**
-     * Attention over a half-full 8-bit cache takes a CPU this many more reads of a full F16 one.
-     */
-    private static final int QUANTIZED_CACHE_READS = 3;
 
     private StageOffers() {}
 
@@ -99,8 +96,7 @@ final class StageOffers {
                 worker.id(),
                 status.endpointOr(worker.endpoint()),
                 shard.span(),
-                computeMicros(worker, status.gpus(), model, shard)
-                        + quantizedCacheMicros(worker, status, model, shard),
+                time(worker, status, model, shard),
                 shard.kvCells(),
                 freePositions(status, shard),
                 weightedSessions(status, shard),
@@ -114,45 +110,44 @@ final class StageOffers {
     }
 
     /**
-     * Returns the time per token of a session running alone; contention is priced separately from
-     * the session count.
+     * Returns the times of a session running alone; contention is priced separately. An 8-bit KV
+     * cache counts with the attention of a long chat, since a short one does not show its cost.
      */
-    private static long computeMicros(
-            WorkerRecord worker, GpuMemory gpus, ModelRecord model, ShardStatus shard) {
-        if (shard.timings().soloDecodeMicros() > 0) {
-            return shard.timings().soloDecodeMicros();
-        }
-
-        long bytes = model.footprint().decodeBytes(shard.span());
-        double onGpu = gpus.bytesPerSecond() > 0 ? Math.min(1, (double) gpus.bytes() / bytes) : 0;
-        double secondsPerByte =
-                (1 - onGpu) / cpuSpeed(worker) + onGpu / Math.max(1, gpus.bytesPerSecond());
-        return (long) (1e6 * bytes * model.manifest().experts().activeShare() * secondsPerByte);
-    }
-
-    /**
-     * Returns what an 8-bit KV cache adds on a CPU in a long chat, which short ones do not show.
-     */
-    private static long quantizedCacheMicros(
+    private static StageTime time(
             WorkerRecord worker, WorkerPresence status, ModelRecord model, ShardStatus shard) {
-        ModelFootprint footprint = model.footprint();
+        GpuMemory gpus = status.gpus();
+        long lent = worker.memoryBytes() + gpus.bytes();
         KvMode usual = KvMode.usualFor(status.traits()::has);
-        if (status.gpus().bytes() > 0
-                || footprint.modeFor(shard.span(), shard.kvCells(), worker.memoryBytes(), usual)
-                        == usual) {
-            return 0;
+        Hardware hardware =
+                new Hardware(
+                        lent,
+                        gpus.bytes(),
+                        worker.decodeBytesPerSecond(),
+                        gpus.bytesPerSecond(),
+                        usual);
+        boolean slowCache =
+                gpus.bytes() == 0
+                        && model.footprint().modeFor(shard.span(), shard.kvCells(), lent, usual)
+                                != usual;
+        Turn turn = Turn.tokenAt(slowCache ? shard.kvCells() / 2 : 0);
+        StageTime estimate =
+                new StageEstimator(model.footprint(), model.manifest().experts())
+                        .time(shard.span(), shard.kvCells(), hardware, 0, turn);
+        double token = 1e3 * shard.timings().soloDecodeMicros();
+        if (token == 0) {
+            return estimate;
         }
-        return (long)
-                (1e6
-                        * QUANTIZED_CACHE_READS
-                        * footprint.cacheBytes(shard.span(), shard.kvCells(), usual)
-                        / cpuSpeed(worker));
-    }
-
-    private static long cpuSpeed(WorkerRecord worker) {
-        return worker.decodeBytesPerSecond() > 0
-                ? worker.decodeBytesPerSecond()
-                : DEFAULT_BYTES_PER_SECOND;
+        StageTime prompts = shard.batchTimes();
+        if (prompts == null) {
+            prompts = gpus.bytes() > 0 ? estimate : StageEstimator.ofToken(token);
+        }
+        return new StageTime(
+                token,
+                estimate.tokenAttention(),
+                prompts.batch(),
+                prompts.row(),
+                estimate.rowAttention(),
+                prompts.maxRows());
     }
 
     private static long freePositions(WorkerPresence status, ShardStatus shard) {

@@ -65,4 +65,14 @@ class LatencyTableTest {
     private void report(String worker, Map<String, Integer> micros, long nowMillis) {
         table.onReport(worker, new TreeMap<>(micros), Map.of(), nowMillis);
     }
+
+    @Test
+    void onlyALastingRiseChangesTheSteadyLatency() {
+        report("a", Map.of("b", 300), 0);
+        for (int minute = 1; minute <= 20; minute++) {
+            assertThat(table.steadyMicros("a", "b", minute * 60_000L)).isEqualTo(300);
+            report("a", Map.of("b", 9_000), minute * 60_000L);
+        }
+        assertThat(table.steadyMicros("a", "b", 20 * 60_000L)).isEqualTo(9_000);
+    }
 }

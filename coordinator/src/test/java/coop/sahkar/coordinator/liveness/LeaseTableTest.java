@@ -232,7 +232,9 @@ class LeaseTableTest {
                 s.repairStats(),
                 s.prefixCache(),
                 new ShardStatus.Draft(draftModel, problem),
-                s.projector());
+                s.projector(),
+                null,
+                ShardStatus.TurnCounts.NONE);
     }
 
     private static ShardStatus serving() {

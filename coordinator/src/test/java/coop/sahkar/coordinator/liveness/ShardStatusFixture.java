@@ -37,6 +37,8 @@ public final class ShardStatusFixture {
                 new ShardStatus.RepairStats(0, 0, 0),
                 new ShardStatus.PrefixCacheStats(0, 0, 0),
                 ShardStatus.Draft.NONE,
-                ShardStatus.Projector.NONE);
+                ShardStatus.Projector.NONE,
+                null,
+                ShardStatus.TurnCounts.NONE);
     }
 }

@@ -25,7 +25,10 @@ final class ChatSpeeds {
         this.model = model;
         this.costs = new SpanCosts(model, List.of(KvMode.F16));
         this.cells = cells;
-        this.workers = workers.stream().map(worker -> new WorkerAllocation(worker, 0)).toList();
+        this.workers =
+                workers.stream()
+                        .map(worker -> new WorkerAllocation(worker, 0, List.of(), 0))
+                        .toList();
     }
 
     private double nanos(WorkerAllocation worker, Span span) {

@@ -19,7 +19,7 @@ class ContextLimitsTest {
     private final ContextLimits limits = new ContextLimits();
     private final TreeMap<String, List<AssignedShard>> placed = new TreeMap<>();
     private long generation = 1;
-    private Map<String, Plan.ShortContext> planned = Map.of();
+    private Map<String, Target.ShortContext> planned = Map.of();
 
     private int maxTokens() {
         TreeMap<String, ModelRecord> models = new TreeMap<>();
@@ -58,7 +58,7 @@ class ContextLimitsTest {
 
     @Test
     void anUnloadedModelListsTheContextThatALoadWouldGiveIt() {
-        planned = Map.of(model.id(), new Plan.ShortContext(48, 1));
+        planned = Map.of(model.id(), new Target.ShortContext(48, 1));
         assertThat(maxTokens()).isEqualTo(48);
         assign("a", 0, 6, 32);
         assertThat(maxTokens()).isEqualTo(32);

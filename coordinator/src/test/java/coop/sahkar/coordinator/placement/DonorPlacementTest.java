@@ -78,7 +78,7 @@ class DonorPlacementTest {
     /** Plans until nothing changes. A model that is served stays served at every step. */
     private Placement settle(Placement first, PlanWorker... workers) {
         PlanModel model =
-                new PlanModel(
+                PlanFixtures.denseModel(
                         "m@" + "0".repeat(64),
                         "m",
                         footprint,
@@ -97,7 +97,7 @@ class DonorPlacementTest {
             List<PlanWorker> serving =
                     Stream.of(workers).map(w -> w.serving(served.of(w.id()))).toList();
             Plan plan =
-                    Planner.plan(
+                    Plan.next(
                             new PlanInput(
                                     serving, List.of(model), current, SESSION_POSITIONS, 256));
             assertThat(plan.shortfalls()).isEmpty();
@@ -183,7 +183,7 @@ class DonorPlacementTest {
                         0,
                         true,
                         1);
-        return Planner.plan(
+        return Plan.next(
                 new PlanInput(
                         List.of(workers), List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
     }
@@ -225,8 +225,9 @@ class DonorPlacementTest {
                         List.of(),
                         diskBytes,
                         GpuMemory.NONE,
-                        traits);
-        return Planner.plan(
+                        traits,
+                        new TreeMap<>());
+        return Plan.next(
                 new PlanInput(
                         List.of(worker), List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
     }
@@ -250,7 +251,7 @@ class DonorPlacementTest {
     void aCurrentArchitectureIsSplitAtItsSplitPointsAmongWorkersThatAnnounceSupport() {
         Cuts cuts = new Cuts(LAYERS, List.of(0, 7, 11));
         PlanModel model =
-                new PlanModel(
+                PlanFixtures.denseModel(
                         "n@" + "0".repeat(64),
                         "n",
                         FOOTPRINT,
@@ -275,7 +276,7 @@ class DonorPlacementTest {
                         .toList();
 
         Plan alone =
-                Planner.plan(
+                Plan.next(
                         new PlanInput(
                                 List.of(workers.getLast()),
                                 List.of(model),
@@ -283,7 +284,7 @@ class DonorPlacementTest {
                                 SESSION_POSITIONS,
                                 256));
         Plan mixed =
-                Planner.plan(
+                Plan.next(
                         new PlanInput(
                                 workers, List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
 
@@ -291,7 +292,7 @@ class DonorPlacementTest {
         List<PlanWorker> older = List.of(worker("older", 8000 * MB, upgraded));
         PlanInput onOlder =
                 new PlanInput(older, List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256);
-        assertThat(Planner.plan(onOlder).shortfalls().toString())
+        assertThat(Plan.next(onOlder).shortfalls().toString())
                 .contains("no online worker can serve");
         assertThat(alone.assignments()).isEmpty();
         assertThat(alone.shortfalls().toString()).contains("Upgrade a worker");

@@ -70,7 +70,7 @@ class EvenSplitTest {
             long speed = megabytesPerSecond * 1_000_000;
             pool.add(new PlanWorker("w" + i, 2_000_000_000L, speed, LlamaRelease.B4916));
         }
-        Plan plan = Planner.plan(new PlanInput(pool, List.of(model), Placement.EMPTY, KV, KV));
+        Plan plan = Plan.next(new PlanInput(pool, List.of(model), Placement.EMPTY, KV, KV));
         return plan.assignments().values().stream()
                 .flatMap(List::stream)
                 .map(shard -> shard.span())

@@ -47,8 +47,7 @@ final class ExhaustivePlacements {
 
     private long bytes(List<AssignedShard> shards) {
         return shards.stream()
-                .mapToLong(
-                        s -> new SpanCosts(model(s).footprint()).memoryBytes(s.span(), s.kvCells()))
+                .mapToLong(s -> PlanFixtures.costs(model(s)).memoryBytes(s.span(), s.kvCells()))
                 .sum();
     }
 
@@ -127,10 +126,9 @@ final class ExhaustivePlacements {
 
     private double seconds(List<List<AssignedShard>> placement, int shard) {
         AssignedShard used = placement.get(shard / SHARDS).get(shard % SHARDS);
-        WorkerAllocation load = new WorkerAllocation(input.workers().get(shard / SHARDS), 0);
-        return new SpanCosts(model(used).footprint())
-                        .time(used.span(), used.kvCells(), load)
-                        .decode()
+        WorkerAllocation load =
+                new WorkerAllocation(input.workers().get(shard / SHARDS), 0, List.of(), 0);
+        return PlanFixtures.costs(model(used)).time(used.span(), used.kvCells(), load).decode()
                 / 1e9;
     }
 
@@ -166,7 +164,7 @@ final class ExhaustivePlacements {
             List<AssignedShard> current = input.current().of(input.workers().get(w).id());
             for (AssignedShard shard : placement.get(w)) {
                 if (!current.contains(shard)) {
-                    bytes += new SpanCosts(model(shard).footprint()).weightBytes(shard.span());
+                    bytes += PlanFixtures.costs(model(shard)).weightBytes(shard.span());
                 }
             }
         }

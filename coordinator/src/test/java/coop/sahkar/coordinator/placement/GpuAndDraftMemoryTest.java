@@ -21,7 +21,7 @@ class GpuAndDraftMemoryTest {
     private static final Span WHOLE = new Span(0, 6);
     private static final PlanModel SIX = PlannerTest.model("six", 6, 0, 1);
     private static final PlanModel IN_TWO = PlannerTest.model("six", 6, 2, 1);
-    private static final SpanCosts COSTS = new SpanCosts(SIX.footprint());
+    private static final SpanCosts COSTS = PlanFixtures.costs(SIX);
 
     @Test
     void gpuMemoryCounts() {
@@ -73,10 +73,11 @@ class GpuAndDraftMemoryTest {
                         List.of(),
                         0,
                         GpuMemory.NONE,
-                        WorkerTraits.NONE);
+                        WorkerTraits.NONE,
+                        new TreeMap<>());
         PlanWorker other = PlannerTest.worker("b", 100 * SPEED, SPEED);
         Plan plan =
-                Planner.plan(
+                Plan.next(
                         new PlanInput(
                                 List.of(away, other),
                                 List.of(SIX),
@@ -104,8 +105,7 @@ class GpuAndDraftMemoryTest {
     }
 
     private static Plan plan(PlanModel model, PlanWorker... workers) {
-        return Planner.plan(
-                new PlanInput(List.of(workers), List.of(model), Placement.EMPTY, KV, KV));
+        return Plan.next(new PlanInput(List.of(workers), List.of(model), Placement.EMPTY, KV, KV));
     }
 
     private static String head(Plan plan) {

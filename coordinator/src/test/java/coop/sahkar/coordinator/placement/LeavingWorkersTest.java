@@ -166,7 +166,7 @@ class LeavingWorkersTest {
     }
 
     private static Plan plan(Placement current, List<PlanWorker> workers, PlanWorker leaver) {
-        return Planner.plan(new PlanInput(workers, List.of(leaver), List.of(SIX), current, KV, KV));
+        return Plan.next(new PlanInput(workers, List.of(leaver), List.of(SIX), current, KV, KV));
     }
 
     private static PlanWorker idle(String id) {
@@ -184,7 +184,7 @@ class LeavingWorkersTest {
 
     /** Enough for two layers, but not for three. */
     private static long memoryForTwoLayers() {
-        return new SpanCosts(SIX.footprint()).memoryBytes(new Span(4, 6), KV) + 10_000;
+        return PlanFixtures.costs(SIX).memoryBytes(new Span(4, 6), KV) + 10_000;
     }
 
     private static AssignedShard shard(int first) {

@@ -53,7 +53,7 @@ class ManyModelsTest {
         for (int round = 0; round < 4; round++) {
             List<PlanWorker> serving = PlannerTest.serving(placement, workers);
             Plan plan =
-                    Planner.plan(
+                    Plan.next(
                             new PlanInput(
                                     serving, models, placement, KV_POSITIONS, MIN_KV_POSITIONS));
             PlanRules.check(plan, models, workers);

@@ -117,7 +117,7 @@ class MixedPoolsTest {
 
     private static double cpuSeconds(PlanInput input) {
         long start = ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime();
-        assertThat(KvCacheSizer.plan(input).shortfalls()).isEmpty();
+        assertThat(Plan.next(input).shortfalls()).isEmpty();
         return (ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime() - start) / 1e9;
     }
 }

@@ -84,7 +84,7 @@ class OptimumTest {
         for (int seed = 0; seed < SEEDS; seed++) {
             Random random = new Random(seed * 31L + workers);
             PlanInput before = pool(random, models, workers, units);
-            Plan initialPlan = Planner.plan(before);
+            Plan initialPlan = Plan.next(before);
             if (!initialPlan.shortfalls().isEmpty()) {
                 continue;
             }
@@ -121,7 +121,7 @@ class OptimumTest {
     private static Plan converge(PlanInput initial, long[] moved) {
         PlanInput input = initial;
         for (int step = 0; step < MAX_STEPS; step++) {
-            Plan plan = Planner.plan(input);
+            Plan plan = Plan.next(input);
             if (plan.assignments().equals(input.current().assignments())) {
                 return plan;
             }
@@ -152,9 +152,7 @@ class OptimumTest {
         for (int m = 0; m < models; m++) {
             PlanModel model = model(random, m, units);
             some.add(model);
-            all +=
-                    new SpanCosts(model.footprint())
-                            .memoryBytes(new coop.sahkar.proto.Span(0, units), KV);
+            all += PlanFixtures.costs(model).memoryBytes(new coop.sahkar.proto.Span(0, units), KV);
         }
         List<PlanWorker> many = new ArrayList<>();
         for (int w = 0; w < workers; w++) {

@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 
 class PlacementControllerTest {
@@ -41,7 +42,7 @@ class PlacementControllerTest {
 
     @Test
     void aFullPoolForgetsTheLongestOfflineWorker() {
-        PlacementController controller = new PlacementController();
+        PlacementController controller = new PlacementController(new TreeMap<>(), Assertions::fail);
         PoolState state = pool(FULL);
         assertThat(controller.decide(snapshot(state, 0, "w7"))).isEmpty();
         assertThat(controller.decide(snapshot(state, MINUTE / 2, "w7", "w3"))).isEmpty();
@@ -54,7 +55,7 @@ class PlacementControllerTest {
 
     @Test
     void forgetsSeveralAtOnceInAFullPoolThatIsNeverQuiet() {
-        PlacementController controller = new PlacementController();
+        PlacementController controller = new PlacementController(new TreeMap<>(), Assertions::fail);
         PoolState state = pool(FULL);
         String[] gone = {"w10", "w11", "w12"};
         assertThat(controller.decide(snapshot(state, 0, gone))).isEmpty();
@@ -66,7 +67,7 @@ class PlacementControllerTest {
 
     @Test
     void keepsOfflineWorkersWhileThePoolIsNotFull() {
-        PlacementController controller = new PlacementController();
+        PlacementController controller = new PlacementController(new TreeMap<>(), Assertions::fail);
         PoolState state = pool(100);
         assertThat(controller.decide(snapshot(state, 0, "w7"))).isEmpty();
         assertThat(controller.decide(snapshot(state, 60 * MINUTE, "w7"))).isEmpty();

@@ -23,14 +23,14 @@ final class PlanRules {
             for (AssignedShard s : plan.assignments().getOrDefault(worker.id(), List.of())) {
                 PlanModel model = byId.get(s.modelId());
                 assertThat(model).isNotNull();
-                used += new SpanCosts(model.footprint()).memoryBytes(s.span(), s.kvCells());
+                used += PlanFixtures.costs(model).memoryBytes(s.span(), s.kvCells());
                 assertThat(model.cuts().allow(s.span())).as("%s of %s", s, model.cuts()).isTrue();
             }
             assertThat(used).isLessThanOrEqualTo(worker.memoryBytes());
         }
         for (PlanModel model : models) {
             List<Span> served = new ArrayList<>();
-            plan.assignments().values().stream()
+            plan.target().assignments().values().stream()
                     .flatMap(List::stream)
                     .filter(s -> s.modelId().equals(model.id()))
                     .forEach(s -> served.add(s.span()));

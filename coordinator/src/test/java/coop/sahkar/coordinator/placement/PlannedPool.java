@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
@@ -21,7 +22,7 @@ final class PlannedPool {
     List<PlanModel> models;
     int kvPositions = 16_384;
     Placement placement = Placement.EMPTY;
-    Plan plan = new Plan(new TreeMap<>(), new TreeMap<>());
+    Plan plan = new Plan(Target.NONE, Step.NONE);
 
     /** The placements that the last {@link #settle} went through. */
     final List<Placement> steps = new ArrayList<>();
@@ -55,7 +56,7 @@ final class PlannedPool {
         stoppedForDownload = false;
         for (int step = 0; step < MAX_PLANS; step++) {
             PlanInput before = input(workers);
-            plan = KvCacheSizer.plan(before);
+            plan = Plan.next(before);
             if (plan.assignments().equals(placement.assignments()) && plan.prefetches().isEmpty()) {
                 return this;
             }
@@ -82,8 +83,8 @@ final class PlannedPool {
                                     .toList());
             stoppedForDownload |=
                     models.stream()
-                            .anyMatch(
-                                    model -> before.isServed(model) && !fromDisks.isServed(model));
+                            .anyMatch(model ->
+                                    hasChain(before, model) && !hasChain(fromDisks, model));
             workers.forEach(worker ->
                     placement
                             .of(worker.id())
@@ -94,6 +95,16 @@ final class PlannedPool {
             plan.prefetches().forEach((id, shards) -> shards.forEach(shard -> store(id, shard)));
         }
         throw new AssertionError("the placement does not converge: " + steps);
+    }
+
+    private static boolean hasChain(PlanInput input, PlanModel model) {
+        List<Span> spans =
+                input.workers().stream()
+                        .flatMap(worker -> worker.serving().stream())
+                        .filter(shard -> shard.modelId().equals(model.id()))
+                        .map(AssignedShard::span)
+                        .toList();
+        return Chains.minStages(model.cuts().blockCount(), spans) > 0;
     }
 
     private Set<HeldShard> disk(String workerId) {

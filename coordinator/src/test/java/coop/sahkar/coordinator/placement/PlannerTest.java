@@ -55,7 +55,7 @@ class PlannerTest {
                         64);
 
         List<Boolean> inWest =
-                Planner.plan(input.withDistances(distances)).assignments().entrySet().stream()
+                Plan.next(input.withDistances(distances)).assignments().entrySet().stream()
                         .sorted(Comparator.comparing(worker -> worker.getValue().getFirst().span()))
                         .map(worker -> west.contains(worker.getKey()))
                         .toList();
@@ -105,7 +105,7 @@ class PlannerTest {
 
     @Test
     void splitsWhatOneWorkerCannotHold() {
-        long half = new SpanCosts(SIX.footprint()).memoryBytes(new Span(3, 6), KV);
+        long half = PlanFixtures.costs(SIX).memoryBytes(new Span(3, 6), KV);
         List<PlanWorker> workers = List.of(worker("a", half, MB), worker("b", half, MB));
         assertThat(spans(plan(Placement.EMPTY, List.of(SIX), workers)))
                 .containsExactly("a [0, 3)", "b [3, 6)");
@@ -113,7 +113,7 @@ class PlannerTest {
 
     @Test
     void halvesTheKvCacheBeforeItGivesUp() {
-        long tight = new SpanCosts(SIX.footprint()).memoryBytes(new Span(0, 6), KV / 2);
+        long tight = PlanFixtures.costs(SIX).memoryBytes(new Span(0, 6), KV / 2);
         Plan plan = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", tight, MB)));
         assertThat(plan.assignments().get("a"))
                 .containsExactly(new AssignedShard(SIX.id(), new Span(0, 6), KV / 2));
@@ -198,7 +198,7 @@ class PlannerTest {
 
     @Test
     void aWorkerWithASmallDiskGetsASmallerSpan() {
-        long disk = new SpanCosts(SIX.footprint()).weightBytes(new Span(0, 1));
+        long disk = PlanFixtures.costs(SIX).weightBytes(new Span(0, 1));
         PlanWorker small =
                 new PlanWorker(
                         "a",
@@ -211,7 +211,8 @@ class PlannerTest {
                         List.of(),
                         disk,
                         GpuMemory.NONE,
-                        WorkerTraits.NONE);
+                        WorkerTraits.NONE,
+                        new TreeMap<>());
         Plan plan =
                 plan(
                         Placement.EMPTY,
@@ -297,7 +298,8 @@ class PlannerTest {
                         List.of(),
                         0,
                         GpuMemory.NONE,
-                        WorkerTraits.NONE);
+                        WorkerTraits.NONE,
+                        new TreeMap<>());
         Plan after = plan(one, List.of(SIX), List.of(retried, worker("b", 100 * MB, MB)));
         assertThat(spans(after)).contains("a [0, 6)");
     }
@@ -322,7 +324,8 @@ class PlannerTest {
                             List.of(),
                             0,
                             GpuMemory.NONE,
-                            WorkerTraits.NONE));
+                            WorkerTraits.NONE,
+                            new TreeMap<>()));
         }
         assertThat(spans(plan(between, models, silent))).contains("a [0, 3)", "b [3, 6)");
         assertThat(spans(plan(between, models, serving(between, equalWorkers("a", "b", "c")))))
@@ -350,7 +353,7 @@ class PlannerTest {
     @Test
     void aChainThatUsesAWorkerTwiceDoesNotCount() {
         List<PlanModel> models = List.of(model("six", 6, 2, 1));
-        SpanCosts costs = new SpanCosts(SIX.footprint());
+        SpanCosts costs = PlanFixtures.costs(SIX);
         long memory =
                 2 * costs.memoryBytes(new Span(2, 4), KV)
                         + costs.memoryBytes(new Span(0, 6), KV) / 10;
@@ -388,7 +391,8 @@ class PlannerTest {
                             List.of(),
                             0,
                             GpuMemory.NONE,
-                            WorkerTraits.NONE));
+                            WorkerTraits.NONE,
+                            new TreeMap<>()));
         }
         return workers;
     }
@@ -462,9 +466,9 @@ class PlannerTest {
     void evictsSpareReplicasForAModelThatLostAShard() {
         PlanModel small = model("small", 1, 0, 1);
         PlanModel six = model("six", 6, 3, 1);
-        SpanCosts costs = new SpanCosts(six.footprint());
+        SpanCosts costs = PlanFixtures.costs(six);
         long whole = costs.memoryBytes(new Span(0, 6), KV);
-        long copy = new SpanCosts(small.footprint()).memoryBytes(new Span(0, 1), KV);
+        long copy = PlanFixtures.costs(small).memoryBytes(new Span(0, 1), KV);
         List<PlanWorker> workers =
                 List.of(
                         worker("a", costs.memoryBytes(new Span(1, 6), KV), MB),
@@ -483,7 +487,7 @@ class PlannerTest {
 
     @Test
     void placesOlderModelsFirst() {
-        long one = new SpanCosts(SIX.footprint()).memoryBytes(new Span(0, 6), KV) + 100;
+        long one = PlanFixtures.costs(SIX).memoryBytes(new Span(0, 6), KV) + 100;
         Plan plan =
                 plan(
                         Placement.EMPTY,
@@ -496,13 +500,13 @@ class PlannerTest {
     }
 
     static Plan plan(Placement current, List<PlanModel> models, List<PlanWorker> workers) {
-        return Planner.plan(new PlanInput(workers, models, current, KV, 64));
+        return Plan.next(new PlanInput(workers, models, current, KV, 64));
     }
 
     /** Plans without allowing smaller KV caches. */
     private static Plan planWithFixedKv(
             Placement current, List<PlanModel> models, List<PlanWorker> workers) {
-        return Planner.plan(new PlanInput(workers, models, current, KV, KV));
+        return Plan.next(new PlanInput(workers, models, current, KV, KV));
     }
 
     static Placement adopted(Plan plan) {
@@ -531,7 +535,7 @@ class PlannerTest {
     }
 
     private static List<PlanWorker> tightWorkers(String... ids) {
-        long third = new SpanCosts(SIX.footprint()).memoryBytes(new Span(4, 6), KV) + 10_000;
+        long third = PlanFixtures.costs(SIX).memoryBytes(new Span(4, 6), KV) + 10_000;
         return List.of(ids).stream().map(id -> worker(id, third, MB)).toList();
     }
 

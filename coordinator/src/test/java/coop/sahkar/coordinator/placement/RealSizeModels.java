@@ -13,6 +13,7 @@ import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.WindowProfile;
 import java.util.List;
 import java.util.Random;
+import java.util.TreeMap;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Named;
@@ -110,7 +111,8 @@ final class RealSizeModels {
                 List.of(),
                 disk,
                 new GpuMemory(vram * GB, gpu * GB),
-                WorkerTraits.of(Capability.values()));
+                WorkerTraits.of(Capability.values()),
+                new TreeMap<>());
     }
 
     /** Donors of whom 70 % have a GPU of 8 to 24 GB. */

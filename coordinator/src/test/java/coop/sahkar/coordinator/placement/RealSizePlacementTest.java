@@ -48,8 +48,7 @@ class RealSizePlacementTest {
     }
 
     private static LoadOrder order(Set<String> placed, PlanModel... models) {
-        return new LoadOrder(
-                Stream.of(models).map(PlanModel::id).toList(), placed, Set.of(), Set.of(), true);
+        return new LoadOrder(Stream.of(models).map(PlanModel::id).toList(), placed, Set.of(), true);
     }
 
     @ParameterizedTest
@@ -64,7 +63,7 @@ class RealSizePlacementTest {
             assertThat(context)
                     .isEqualTo(new PlannedPool(REGIONS, model).settle(homes).context(homes));
             assertThat(pool.stoppedForDownload).isFalse();
-            Plan.ShortContext lack = pool.plan.shortContexts().get(model.id());
+            Target.ShortContext lack = pool.plan.target().shortContexts().get(model.id());
             assertThat(lack != null).isEqualTo(context > 0 && context < CONTEXT);
             if (lack != null) {
                 assertThat(lack.tokens()).isEqualTo(context);
@@ -117,7 +116,7 @@ class RealSizePlacementTest {
                         pool.placement,
                         new TreeMap<>(),
                         List.of());
-        AbsenceGrace grace = new AbsenceGrace();
+        AbsenceGrace grace = new AbsenceGrace(new WaitStarts(new TreeMap<>()));
         for (int minute = -1; ; minute++) {
             boolean gone = minute >= 0;
             long now = (100 + minute) * MINUTE;
@@ -133,7 +132,7 @@ class RealSizePlacementTest {
                             new TreeSet<>(),
                             _ -> pauseMinutes == 0 ? 0 : (100 + pauseMinutes) * MINUTE);
             Plan plan =
-                    KvCacheSizer.plan(
+                    Plan.next(
                             grace.apply(
                                     pool.input(
                                             five.stream()
@@ -169,29 +168,25 @@ class RealSizePlacementTest {
         LoadOrder order = order(Set.of(DENSE_70B.id()), GPT_OSS, DENSE_70B);
         PlanInput input = pool.input(homes);
 
-        Plan first = Residency.plan(input, order).plan();
+        Plan first = Plan.next(input, order, Activity.IDLE);
         Plan then =
-                Residency.plan(
-                                input.withWorkers(
-                                        input.workers().stream()
-                                                .map(home ->
-                                                        home.withOnDisk(
-                                                                Stream.concat(
-                                                                                home
-                                                                                        .onDisk()
-                                                                                        .stream(),
-                                                                                first
-                                                                                        .prefetches()
-                                                                                        .getOrDefault(
-                                                                                                home
-                                                                                                        .id(),
-                                                                                                List
-                                                                                                        .of())
-                                                                                        .stream())
-                                                                        .toList()))
-                                                .toList()),
-                                order)
-                        .plan();
+                Plan.next(
+                        input.withWorkers(
+                                input.workers().stream()
+                                        .map(home ->
+                                                home.withOnDisk(
+                                                        Stream.concat(
+                                                                        home.onDisk().stream(),
+                                                                        first
+                                                                                .prefetches()
+                                                                                .getOrDefault(
+                                                                                        home.id(),
+                                                                                        List.of())
+                                                                                .stream())
+                                                                .toList()))
+                                        .toList()),
+                        order,
+                        Activity.IDLE);
 
         assertThat(first.assignments()).isEqualTo(pool.placement.assignments());
         assertThat(first.shortfalls()).isEmpty();
@@ -225,7 +220,8 @@ class RealSizePlacementTest {
                                         List.of(),
                                         30 * GB,
                                         home.gpus(),
-                                        home.traits()))
+                                        home.traits(),
+                                        new TreeMap<>()))
                         .toList();
 
         assertThat(new PlannedPool(REGIONS, QWEN).settle(homes).plan.shortfalls().get(QWEN.id()))
@@ -259,7 +255,7 @@ class RealSizePlacementTest {
         PlannedPool pool = new PlannedPool(REGIONS, DENSE_70B).settle(homes);
         Span whole = new Span(0, 80);
         ObservedSpeeds speeds = new ObservedSpeeds();
-        PlanInput corrected = pool.input(homes);
+
         for (int second = 1; second <= seconds; second++) {
             ShardStatus shard =
                     new ShardStatus(
@@ -279,7 +275,9 @@ class RealSizePlacementTest {
                             new ShardStatus.RepairStats(0, 0, 0),
                             new ShardStatus.PrefixCacheStats(0, 0, 0),
                             ShardStatus.Draft.NONE,
-                            ShardStatus.Projector.NONE);
+                            ShardStatus.Projector.NONE,
+                            null,
+                            ShardStatus.TurnCounts.NONE);
             SortedMap<String, WorkerPresence> presence =
                     new TreeMap<>(
                             Map.of(
@@ -291,18 +289,13 @@ class RealSizePlacementTest {
                                             List.of(shard),
                                             0,
                                             Map.of())));
-            corrected =
-                    speeds.apply(
-                            pool.input(homes),
-                            PlacementSnapshotFixture.of(
-                                    PoolState.EMPTY,
-                                    presence,
-                                    new TreeSet<>(),
-                                    true,
-                                    1000L * second));
+            speeds.observe(
+                    pool.input(homes),
+                    PlacementSnapshotFixture.of(
+                            PoolState.EMPTY, presence, new TreeSet<>(), true, 1000L * second));
         }
 
-        assertThat(Planner.foresee(corrected).values())
+        assertThat(Layout.foresee(speeds.steady(pool.input(homes))).models())
                 .flatMap(ModelAllocation::primary)
                 .extracting(shard -> shard.worker().id())
                 .containsExactly(believed ? "claims.0" : "honest.0");
@@ -325,7 +318,7 @@ class RealSizePlacementTest {
                                         + new Random(jitter + (from + to).hashCode() * 7919L)
                                                 .nextInt(7_000);
                 Plan plan =
-                        KvCacheSizer.plan(
+                        Plan.next(
                                 new PlanInput(homes, List.of(GPT_OSS), placement, 16_384, 256)
                                         .withDistances(distances));
                 for (PlanWorker home : homes) {
@@ -353,8 +346,7 @@ class RealSizePlacementTest {
                                                 List.of(new HeldShard("70b@old", spans.get(i)))))
                         .toList();
         Plan plan =
-                KvCacheSizer.plan(
-                        new PlanInput(homes, List.of(DENSE_70B), Placement.EMPTY, 16_384, 256));
+                Plan.next(new PlanInput(homes, List.of(DENSE_70B), Placement.EMPTY, 16_384, 256));
         assertThat(plan.assignments().values().stream().map(shards -> shards.getFirst().span()))
                 .containsExactlyElementsOf(spans);
     }

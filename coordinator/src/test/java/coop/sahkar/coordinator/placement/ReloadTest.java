@@ -64,7 +64,7 @@ class ReloadTest {
     /** A worker that has the shard on its disk, and just enough memory for it. */
     private static PlanWorker workerFor(
             String id, PlanModel model, AssignedShard shard, int megabytesPerSecond) {
-        long memory = new SpanCosts(model.footprint()).memoryBytes(shard.span(), shard.kvCells());
+        long memory = PlanFixtures.costs(model).memoryBytes(shard.span(), shard.kvCells());
         return PlannerTest.worker(id, memory, megabytesPerSecond * 1_000_000L)
                 .withOnDisk(List.of(new HeldShard(model.id(), shard.span())));
     }

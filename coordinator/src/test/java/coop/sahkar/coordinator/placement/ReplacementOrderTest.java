@@ -31,6 +31,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 
 /** When a replacement gets the memory of its pinned predecessor, and when it gives it back. */
@@ -217,7 +218,7 @@ class ReplacementOrderTest {
                         List.of());
         WorkerPresence worker =
                 WorkerPresenceFixture.of("a", State.CONNECTED, now, List.of(), 0, Map.of());
-        PlacementController controller = new PlacementController();
+        PlacementController controller = new PlacementController(new TreeMap<>(), Assertions::fail);
         for (int second = 0; second < 3; second++) {
             var _ =
                     controller.decide(

@@ -29,7 +29,7 @@ class SecondReplicasTest {
     private static final PlanModel LONG = model(32_768);
 
     private static PlanModel model(int sessionPositions) {
-        return new PlanModel(
+        return PlanFixtures.denseModel(
                 "small@" + "0".repeat(64),
                 "small",
                 new ModelFootprint(
@@ -133,7 +133,7 @@ class SecondReplicasTest {
     }
 
     private static Plan plan(PlanModel model, List<PlanWorker> workers, Placement current) {
-        return Planner.plan(new PlanInput(workers, List.of(model), current, 16_384, 256));
+        return Plan.next(new PlanInput(workers, List.of(model), current, 16_384, 256));
     }
 
     private static SortedMap<Span, SortedSet<String>> holders(Plan plan) {

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
@@ -21,6 +22,7 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -29,6 +31,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongFunction;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -61,7 +64,9 @@ class ShardsInUseTest {
                 new ShardStatus.RepairStats(0, 0, 0),
                 new ShardStatus.PrefixCacheStats(cached > 0 ? 1 : 0, cached, 0),
                 ShardStatus.Draft.NONE,
-                ShardStatus.Projector.NONE);
+                ShardStatus.Projector.NONE,
+                null,
+                ShardStatus.TurnCounts.NONE);
     }
 
     private static ShardStatus serving(Span span, int sessions, int cached) {
@@ -117,7 +122,7 @@ class ShardsInUseTest {
         List<ModelRecord> models =
                 Stream.concat(Stream.of(model(AGENTS, true, ModelUsage.NONE)), Stream.of(others))
                         .toList();
-        BusyShards busy = new BusyShards();
+        ReportHistory history = new ReportHistory();
         List<AssignedShard> whole = List.of(new AssignedShard(AGENTS.id(), ALL, CELLS));
         SortedMap<String, List<AssignedShard>> planned = new TreeMap<>(Map.of("a", whole));
         for (ModelRecord other : others) {
@@ -130,22 +135,49 @@ class ShardsInUseTest {
                             models,
                             Map.of("a", serving(ALL, 0, 0), "c", half.apply(second)),
                             second);
-            if (postpone(busy, planned, snapshot).equals(planned)) {
+            if (step(history, planned, snapshot).equals(planned)) {
                 return second;
             }
         }
         return NEVER;
     }
 
-    private static Map<String, List<AssignedShard>> postpone(
-            BusyShards busy, Map<String, List<AssignedShard>> planned, PlacementSnapshot snapshot) {
-        PlanInput input =
-                new PlanInputBuilder()
-                        .build(
-                                snapshot,
-                                List.copyOf(snapshot.presence().values()),
-                                new ReportHistory());
-        return busy.postpone(new Plan(new TreeMap<>(planned), new TreeMap<>()), input, snapshot);
+    /** Takes a step towards these primary chains, which are on their disks. */
+    private static Map<String, List<AssignedShard>> step(
+            ReportHistory history,
+            Map<String, List<AssignedShard>> planned,
+            PlacementSnapshot snapshot) {
+        history.observe(snapshot, List.copyOf(snapshot.presence().values()));
+        PlanInput input = PlanInputBuilder.build(snapshot, Set.of(), history);
+        Map<String, Target.Resident> residents = new TreeMap<>();
+        List<PlanWorker> workers = new ArrayList<>();
+        for (PlanWorker worker : input.workers()) {
+            workers.add(worker.withOnDisk(List.of(new HeldShard(AGENTS.id(), ALL))));
+            for (AssignedShard shard : planned.getOrDefault(worker.id(), List.of())) {
+                residents
+                        .computeIfAbsent(
+                                shard.modelId(),
+                                _ ->
+                                        new Target.Resident(
+                                                new ArrayList<>(), false, PlanModel.Absence.NONE))
+                        .primary()
+                        .add(new Replica(worker, shard));
+            }
+        }
+        Target target =
+                new Target(
+                        new TreeMap<>(planned),
+                        residents,
+                        List.of(),
+                        new TreeMap<>(),
+                        new TreeMap<>());
+        Activity activity =
+                new Activity(
+                        snapshot.unixMillis(),
+                        history.uses(),
+                        Map.of(AGENTS.id(), START_MILLIS),
+                        Map.of());
+        return new StepBuilder(target, input.withWorkers(workers), activity).build().assignments();
     }
 
     @ParameterizedTest
@@ -164,7 +196,7 @@ class ShardsInUseTest {
                         "a", List.of(new AssignedShard(AGENTS.id(), new Span(0, 4), CELLS)),
                         "b", List.of(new AssignedShard(AGENTS.id(), new Span(4, 6), CELLS)));
 
-        assertThat(postpone(new BusyShards(), planned, snapshot))
+        assertThat(step(new ReportHistory(), planned, snapshot))
                 .isEqualTo(reloads ? planned : snapshot.state().placement().assignments());
     }
 
@@ -210,7 +242,7 @@ class ShardsInUseTest {
         Map<String, ShardStatus> shards =
                 Map.of("a", serving(new Span(0, 3), sessions, 0), "b", tail, "c", tail, "d", tail);
         List<ModelRecord> models = List.of(model(AGENTS, true, ModelUsage.NONE));
-        PlacementController controller = new PlacementController();
+        PlacementController controller = new PlacementController(new TreeMap<>(), Assertions::fail);
         boolean unloaded = false;
         for (int second = 0; second < 5; second++) {
             for (Command command :
@@ -266,14 +298,14 @@ class ShardsInUseTest {
         SortedMap<String, ModelRecord> models =
                 new TreeMap<>(Map.of(AGENTS.id(), model(AGENTS, true, ModelUsage.NONE)));
         Placement placement = new Placement(1, 0, before);
-        PlacementController controller = new PlacementController();
+        PlacementController controller = new PlacementController(new TreeMap<>(), Assertions::fail);
         boolean unloaded = false;
         for (int second = 0; second < outageSeconds + 30; second++) {
             long now = START_MILLIS + 1000L * second;
             boolean offline = second < outageSeconds;
             SortedMap<String, WorkerPresence> presence =
                     presenceOf(placement, cached, offline, now);
-            boolean outage = offline && silent && now - START_MILLIS < BusyShards.OUTAGE_MILLIS;
+            boolean outage = offline && silent && now - START_MILLIS < AbsenceGrace.OUTAGE_MILLIS;
             PoolState state =
                     PoolStateFixture.of(
                             Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());

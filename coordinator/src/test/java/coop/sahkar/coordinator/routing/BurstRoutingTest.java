@@ -3,7 +3,9 @@ package coop.sahkar.coordinator.routing;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
@@ -15,16 +17,22 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -83,6 +91,38 @@ class BurstRoutingTest {
         }
     }
 
+    @Test
+    void twoWholeCopiesShareTheChatsOfOneSystemPrompt() {
+        Span whole = new Span(0, 6);
+        workers.clear();
+        serves("x", whole);
+        serves("y", whole);
+        AtomicLong ids = new AtomicLong();
+        RouteSelector selector =
+                new PoolRouteSelector(
+                        this::state,
+                        new Liveness(this::state, table, () -> 1),
+                        new LatencyTable(),
+                        new RecentLosses(),
+                        _ -> "",
+                        ticket -> new SealedTicket(ticket, new byte[0], new byte[0], ""),
+                        () -> new SessionId(1, ids.incrementAndGet()),
+                        PoolClock.of(() -> 1));
+        RouteQuery query =
+                RouteQuery.newSession("m", POSITIONS)
+                        .withSharedPrefix(List.of(new PreferredStage("x", whole, 80)));
+
+        List<String> heads = new ArrayList<>();
+        for (int i = 0; i < SESSIONS; i++) {
+            if (selector.select(query) instanceof RouteResult.Found(var found)) {
+                heads.add(found.ticket().ticket().stages().getFirst().workerId());
+            }
+        }
+
+        assertThat(heads).hasSize(SESSIONS).startsWith("x");
+        assertThat(Collections.frequency(heads, "y")).isBetween(7, 9);
+    }
+
     private void serves(String id, Span... spans) {
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         List<ShardStatus> shards = Arrays.stream(spans).map(this::shard).toList();
@@ -109,12 +149,7 @@ class BurstRoutingTest {
     }
 
     private List<RouteStage> route(int seed, List<PreferredStage> prefer) {
-        SortedMap<String, ModelRecord> models = new TreeMap<>();
-        models.put(model.id(), model);
-        Placement placement = new Placement(1, 0, new TreeMap<>());
-        PoolState state =
-                PoolStateFixture.of(
-                        Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
+        PoolState state = state();
         SortedMap<String, WorkerPresence> presence =
                 table.presence(workers.keySet(), 10_000, 1_000, seed);
         RouteCriteria criteria =
@@ -129,5 +164,15 @@ class BurstRoutingTest {
                 .stream()
                 .map(o -> new RouteStage(o.workerId(), o.endpoint(), o.span()))
                 .toList();
+    }
+
+    private PoolState state() {
+        return PoolStateFixture.of(
+                Policy.DEFAULT,
+                workers,
+                new TreeMap<>(Map.of(model.id(), model)),
+                new Placement(1, 0, new TreeMap<>()),
+                new TreeMap<>(),
+                List.of());
     }
 }

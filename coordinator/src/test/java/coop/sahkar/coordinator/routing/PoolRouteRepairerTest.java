@@ -217,7 +217,9 @@ class PoolRouteRepairerTest {
                         new ShardStatus.RepairStats(0, 0, 0),
                         new ShardStatus.PrefixCacheStats(0, 0, 0),
                         ShardStatus.Draft.NONE,
-                        projector);
+                        projector,
+                        null,
+                        ShardStatus.TurnCounts.NONE);
         leases.onReport(id, attachment, 1, List.of(shard), NOW);
     }
 

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.routing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.cost.StageTime;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.List;
@@ -11,6 +12,8 @@ import java.util.Random;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class RouterTest {
     @Test
@@ -256,5 +259,24 @@ class RouterTest {
         return Router.route(
                         blockCount, offers, RouteCriteria.capacityOnly(positions), LinkCosts.NONE)
                 .map(Router.Route::stages);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"50, 300, whole", "4000, 300, a b", "4000, 15000, whole"})
+    void aLongPromptTakesAPipelineOnALan(int promptTokens, long linkMicros, String expected) {
+        StageTime half = new StageTime(15e6, 0, 15e6, 0.8e6, 0, 512);
+        StageTime all = new StageTime(27e6, 0, 27e6, 1.6e6, 0, 512);
+        List<StageOffer> offers =
+                List.of(
+                        new StageOffer("whole", "w:1", new Span(0, 4), all, 64, 64, 0, 0),
+                        new StageOffer("a", "a:1", new Span(0, 2), half, 64, 64, 0, 0),
+                        new StageOffer("b", "b:1", new Span(2, 4), half, 64, 64, 0, 0));
+        RouteCriteria terms = RouteCriteria.capacityOnly(1).withPrompt(promptTokens, 4096);
+
+        assertThat(
+                        names(
+                                Router.route(4, offers, terms, (_, _) -> linkMicros)
+                                        .map(Router.Route::stages)))
+                .isEqualTo(expected);
     }
 }

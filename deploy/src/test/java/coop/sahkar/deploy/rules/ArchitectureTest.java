@@ -100,6 +100,7 @@ class ArchitectureTest {
     private static final String[] CORES = {
         "coop.sahkar.governance..",
         "coop.sahkar.coordinator.state..",
+        "coop.sahkar.coordinator.cost..",
         "coop.sahkar.coordinator.placement.."
     };
 

@@ -146,4 +146,17 @@ class StatusSummaryTest {
                                                 .setEnd(firstLayer + 3))
                                 .setState(ShardState.SHARD_STATE_SERVING));
     }
+
+    @Test
+    void aWaitIsShownWithItsReasonAndItsDeadline() {
+        pool.getModelsBuilder(0)
+                .getMoveBuilder()
+                .setGoal("context")
+                .setState("responses")
+                .setMaxWaitMillis(720_000);
+
+        assertThat(StatusSummary.of(pool.build()))
+                .containsIgnoringWhitespaces(
+                        "tiny: Moving to a longer context: waiting for running responses to end (at most 12 minutes more).");
+    }
 }

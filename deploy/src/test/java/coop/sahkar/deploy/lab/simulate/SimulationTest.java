@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.placement.Distances;
+import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
@@ -28,6 +29,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -522,6 +524,16 @@ class SimulationTest {
                         new Placement(p.generation(), p.parent(), mutation.apply(p.assignments())));
             }
             return command;
+        }
+
+        @Override
+        public void restart() {
+            planning.restart();
+        }
+
+        @Override
+        public Map<String, Move> moves() {
+            return planning.moves();
         }
 
         @Override

@@ -47,6 +47,9 @@ public final class Fits {
                 Math.round(fit.getTokensPerSecond() * 1_000) / 1_000.0);
         fields.put("first_turn_tokens", fit.getFirstTurnTokens());
         fields.put("first_turn_seconds", (long) Math.ceil(fit.getFirstTurnSeconds()));
+        fields.put("turn_prompt_tokens", fit.getTurnPromptTokens());
+        fields.put("turn_response_tokens", fit.getTurnResponseTokens());
+        fields.put("turn_seconds", Math.round(fit.getTurnSeconds() * 1_000) / 1_000.0);
         fields.put("download_seconds", (long) Math.ceil(fit.getDownloadSeconds()));
         fields.put("hours_per_week", fit.getHoursPerWeek());
         return fields;

@@ -121,6 +121,7 @@ public final class StatusFields {
         fields.put("unchecked_blocks", pairs(model.getUncheckedList()));
         fields.put("explanation", model.getExplanation());
         fields.put("fault", model.getFault());
+        fields.put("move", Moves.fields(model));
         fields.put(
                 "state",
                 ModelStates.label(

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.page;
 
 import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.Moves;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.StatusFields;
@@ -118,6 +119,7 @@ public final class PoolSummary {
             fields.put(
                     "context_missing_bytes",
                     ModelStates.hasReducedContext(details) ? details.getContextMissingBytes() : 0);
+            fields.put("move", Moves.fields(details));
             result.add(fields);
         }
         return result;

@@ -39,6 +39,7 @@ import { Machines } from "./machines.js";
  * @property {number} context_length
  * @property {number} wanted_context
  * @property {number} context_missing_bytes the memory missing for the wanted context
+ * @property {Move | null} move the change of its placement that is under way
  * @property {number} block_count
  * @property {LayerRange[]} holders
  * @property {[number, number][]} checked the served layers that a witness has confirmed
@@ -161,6 +162,22 @@ export function describeReducedContext(model) {
   });
 }
 
+/**
+ * @typedef {object} Move
+ * @property {"service" | "context" | "speed" | "layout" | "spares" | "unload"} goal
+ * @property {"downloading" | "loading" | "responses" | "cached_chats" | "absent_worker" | "other_model"} state
+ * @property {number} max_wait_seconds 0 while a download or a load makes progress
+ */
+
+/** @param {Move} move */
+function describeMove(move) {
+  return t(move.max_wait_seconds > 0 ? "moveWaits" : "moveRuns", {
+    goal: t(`move_${move.goal}`),
+    state: t(`move_${move.state}`),
+    minutes: Math.ceil(move.max_wait_seconds / 60),
+  });
+}
+
 /** @param {{ model: Model }} props */
 function Layers({ model }) {
   const explanation =
@@ -207,6 +224,7 @@ function ModelCard({ model, pool }) {
       ? h("p", {}, t("loadsOnRequest", { size: formatMemory(model.needed_bytes) }))
       : h(Layers, { model }),
     model.context_missing_bytes > 0 && h("p", {}, describeReducedContext(model)),
+    model.move && h("p", {}, describeMove(model.move)),
     model.state === "unavailable" && h(Absences, { machines: pool.absent }),
     model.withdrawn_at > 0 &&
       h("p", { class: "error" }, t("withdrawn", { when: formatTime(model.withdrawn_at) })),

@@ -4,6 +4,7 @@ import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.Release;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.Moves;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.StatusFields;
@@ -290,6 +291,7 @@ public final class StatusReport {
             return NO_MODELS;
         }
         List<String> problems = modelProblems(status);
+        problems.addAll(moves(status));
         return modelTable(status.getModelsList())
                 + (problems.isEmpty() ? "" : "\n" + lines(problems));
     }
@@ -342,6 +344,16 @@ public final class StatusReport {
             }
         }
         return problems;
+    }
+
+    /** Describes the changes of placement that are under way, or wait. */
+    static List<String> moves(PoolStatus status) {
+        List<String> lines = new ArrayList<>();
+        for (ModelCoverage model : status.getModelsList()) {
+            Moves.describe(model)
+                    .ifPresent(move -> lines.add(modelName(model.getModelId()) + ": " + move));
+        }
+        return lines;
     }
 
     private static String prefixCache(PoolStatus status) {

@@ -126,6 +126,7 @@ final class StatusSummary {
     private static String problems(PoolStatus status) {
         List<String> problems = new ArrayList<>(StatusReport.modelProblems(status));
         problems.addAll(StatusReport.workerProblems(status));
+        problems.addAll(StatusReport.moves(status));
         List<String> lines = new ArrayList<>();
         int shown = 0;
         for (String problem : problems) {

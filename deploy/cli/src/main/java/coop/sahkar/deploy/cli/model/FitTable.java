@@ -53,12 +53,25 @@ final class FitTable {
                 + (fits.stream().anyMatch(fit -> fit.getAddedDonors() > 0)
                         ? "For a model that does not fit, they assume that many more donors like the present ones.\n"
                         : "")
+                + fits.stream()
+                        .filter(fit -> fit.getTurnResponseTokens() > 0)
+                        .map(FitTable::typicalTurn)
+                        .collect(Collectors.joining())
                 + "HOURS of a week's %d are covered by the donors' schedules.\n"
                         .formatted(PoolCapacity.WEEK_HOURS)
                 + fits.stream()
                         .filter(fit -> !fit.getShortfall().isEmpty() && fit.getMemorySuffices())
                         .map(fit -> fit.getShortfall() + "\n")
                         .collect(Collectors.joining());
+    }
+
+    private static String typicalTurn(ModelFit fit) {
+        return "A typical turn with %s has %d new tokens and a response of %d, and takes %s.\n"
+                .formatted(
+                        fit.getName(),
+                        fit.getTurnPromptTokens(),
+                        fit.getTurnResponseTokens(),
+                        duration(fit.getTurnSeconds()));
     }
 
     static String donors(ModelFit fit, String adjective) {

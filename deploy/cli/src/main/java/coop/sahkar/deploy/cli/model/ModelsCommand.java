@@ -19,6 +19,7 @@ import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.Moves;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.model.store.publish.ModelOrigin;
@@ -443,6 +444,9 @@ public final class ModelsCommand extends Subcommand {
                         "%s: %s\n"
                                 .formatted(model.name(), MemoryEstimate.reducedContext(coverage)));
             }
+            Moves.describe(coverage)
+                    .ifPresent(
+                            move -> explanations.append("%s: %s\n".formatted(model.name(), move)));
             if (!coverage.getCopy().getProblem().isEmpty()) {
                 explanations.append(
                         "%s: the coordinator keeps no copy: %s.\n"
@@ -507,6 +511,7 @@ public final class ModelsCommand extends Subcommand {
                 "missing_blocks",
                 model.missing().stream().map(span -> List.of(span.first(), span.end())).toList());
         fields.put("explanation", model.explanation());
+        fields.put("move", Moves.fields(coverage));
         fields.put("published_at", model.publishedAt().toString());
         fields.put("withdrawn_at", model.withdrawnAt().map(Instant::toString).orElse(null));
         fields.put("draft_model", model.draftModel().orElse(null));

@@ -132,7 +132,7 @@ public final class PublishCommand extends Subcommand {
             names = "--min-stages",
             paramLabel = "N",
             description =
-                    "Split the model into at least N stages; 0: as few as fit. Default: unchanged if already published, otherwise 0.")
+                    "Split the model into at least N stages; 0: the pool decides. Default: unchanged if already published, otherwise 0.")
     private @Nullable Integer minStages;
 
     @Option(

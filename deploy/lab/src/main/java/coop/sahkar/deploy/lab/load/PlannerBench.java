@@ -1,10 +1,10 @@
 package coop.sahkar.deploy.lab.load;
 
-import coop.sahkar.coordinator.placement.Plan;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.placement.PlanWorker;
-import coop.sahkar.coordinator.placement.Planner;
+import coop.sahkar.coordinator.placement.Step;
+import coop.sahkar.coordinator.placement.Target;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Cuts;
@@ -110,14 +110,15 @@ public final class PlannerBench {
                         KV_POSITIONS,
                         MIN_KV_POSITIONS);
         long startNanos = System.nanoTime();
-        Plan plan = Planner.plan(view);
+        Target target = Target.of(view);
+        Step plan = Step.towards(target, view);
         double millis = (System.nanoTime() - startNanos) / 1e6;
-        uncoveredModels = plan.shortfalls().size();
+        uncoveredModels = target.shortfalls().size();
         adopt(plan);
         return millis;
     }
 
-    private void adopt(Plan plan) {
+    private void adopt(Step plan) {
         SortedMap<String, List<AssignedShard>> old = placement.assignments();
         placement =
                 new Placement(

@@ -161,7 +161,9 @@ final class CheckedDonor {
                             new ShardStatus.RepairStats(0, 0, 0),
                             new ShardStatus.PrefixCacheStats(0, 0, 0),
                             ShardStatus.Draft.NONE,
-                            ShardStatus.Projector.NONE));
+                            ShardStatus.Projector.NONE,
+                            null,
+                            ShardStatus.TurnCounts.NONE));
         }
         List<CheckBoard.Task> tasks = liveness.checks().tasks(id);
         taskDoneAtMillis.keySet().retainAll(tasks.stream().map(CheckBoard.Task::id).toList());

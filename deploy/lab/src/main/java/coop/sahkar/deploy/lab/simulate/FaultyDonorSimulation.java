@@ -73,7 +73,7 @@ public final class FaultyDonorSimulation {
     private final Consumer<String> trace;
     private final SortedMap<String, CheckedDonor> donors = new TreeMap<>();
     private final Set<String> quarantined = new TreeSet<>();
-    private final PlacementController controller = new PlacementController();
+    private final PlacementController controller = Invariants.strictController(new TreeMap<>());
     private final ModelManifest manifest =
             SimulatedModels.of(0, 80, 500_000_000, 600_000_000, 1, 4097);
     private PoolState state = PoolState.EMPTY;

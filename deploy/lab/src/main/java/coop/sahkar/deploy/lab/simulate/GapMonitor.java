@@ -22,8 +22,8 @@ import java.util.TreeSet;
 
 /**
  * Checks that no model stays uncovered for long while there is memory for it and all its weights
- * are obtainable. A gap may last while a worker fetches or loads a missing shard, plus a bounded
- * time.
+ * are obtainable. A gap may last while a worker fetches or loads a missing shard, or until the
+ * deadline of an announced wait, plus a bounded time.
  */
 final class GapMonitor {
     /** The longest time that a gap may go without any work to close it. */
@@ -81,6 +81,9 @@ final class GapMonitor {
     }
 
     private boolean isBeingClosed(String model) {
+        if (world.coordinators().stream().anyMatch(one -> one.awaitsWorker(model))) {
+            return true;
+        }
         for (VirtualWorker worker : world.workers()) {
             if (worker.isAvailableAndStaying()) {
                 if (worker.isPrefetching(model)) {
@@ -139,7 +142,7 @@ final class GapMonitor {
                         Governance.EMPTY,
                         List.of());
         var presence = new Liveness(() -> fresh, leases, world::nowMillis).snapshot();
-        PlacementController decision = new PlacementController();
+        PlacementController decision = Invariants.strictController(new TreeMap<>());
         for (int round = 0; round < 2; round++) {
             long millis = world.nowMillis() + round * PLANNER_QUIET_MILLIS;
             var _ =
@@ -172,10 +175,15 @@ final class GapMonitor {
                 "");
     }
 
+    boolean isPlacementStable() {
+        return world.log().committed().placement().generation() - stableGeneration
+                <= MAX_LATE_PLACEMENTS;
+    }
+
     /** Checks, after the faults have stopped, that the placement has stabilized. */
     void checkPlacementStable() {
         long changes = world.log().committed().placement().generation() - stableGeneration;
-        if (changes > MAX_LATE_PLACEMENTS) {
+        if (!isPlacementStable()) {
             throw new InvariantViolation(
                     "the world has healed and the placement still changes: %d times recently"
                             .formatted(changes));

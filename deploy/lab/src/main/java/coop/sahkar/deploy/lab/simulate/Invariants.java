@@ -1,6 +1,8 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
+import coop.sahkar.coordinator.placement.ProposalCheck;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
@@ -17,6 +19,7 @@ import coop.sahkar.worker.engine.SteppedEngine.SessionSnapshot;
 import coop.sahkar.worker.stage.HeapBudget;
 import coop.sahkar.worker.stage.StageShape;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -28,6 +31,7 @@ import java.util.TreeSet;
  */
 final class Invariants {
     private static final int MAX_SHARDS_PER_WORKER = 4096;
+    private static final int MAX_CHARS_SHOWN = 2000;
 
     private final LedgerChecker ledgerChecker = new LedgerChecker();
 
@@ -81,7 +85,42 @@ final class Invariants {
     /** Checks a newly adopted placement. */
     void checkPlacement(PlacementSnapshot snapshot, Placement next) {
         next.assignments().forEach((worker, shards) -> checkFits(snapshot.state(), worker, shards));
-        new MakeBeforeBreak(snapshot, next).check();
+        Optional<String> violation = ProposalCheck.violation(snapshot, next);
+        if (violation.isPresent()) {
+            throw new InvariantViolation(
+                    "placement %d %s; from %s to %s"
+                            .formatted(
+                                    next.generation(),
+                                    violation.get(),
+                                    describe(snapshot.state().placement()),
+                                    describe(next)));
+        }
+    }
+
+    /** Returns a production controller in which a refused proposal fails the simulation. */
+    static PlacementController strictController(SortedMap<String, Long> waitStarts) {
+        return new PlacementController(
+                waitStarts,
+                violation -> {
+                    throw new InvariantViolation("refused: " + violation);
+                });
+    }
+
+    static String describe(Placement placement) {
+        StringBuilder text = new StringBuilder();
+        placement
+                .assignments()
+                .forEach((worker, shards) -> {
+                    text.append(worker);
+                    shards.forEach(s ->
+                            text.append(' ')
+                                    .append(s.modelId(), 0, s.modelId().indexOf('@'))
+                                    .append(s.span())
+                                    .append('x')
+                                    .append(s.kvCells()));
+                    text.append("; ");
+                });
+        return text.substring(0, Math.min(MAX_CHARS_SHOWN, text.length()));
     }
 
     private static void checkFits(PoolState state, String worker, List<AssignedShard> shards) {

@@ -1,13 +1,16 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.command.Command;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
+import java.util.TreeMap;
 
-/** Decides on placements for one run of a coordinator. Tests substitute faulty strategies. */
+/** Decides on placements for one coordinator. Tests substitute faulty strategies. */
 interface PlacementStrategy {
     /** Returns the commands to propose. */
     List<Command> decide(PlacementSnapshot snapshot);
@@ -21,10 +24,28 @@ interface PlacementStrategy {
     /** The shards to download ahead of a change, by worker id. */
     SortedMap<String, List<HeldShard>> prefetches();
 
+    /** What each model that is off its target does or waits for, by model id. */
+    Map<String, Move> moves();
+
+    /** Loses all that a coordinator does not save. */
+    void restart();
+
     /** The production planner. */
     static PlacementStrategy production() {
-        PlacementController decision = new PlacementController();
         return new PlacementStrategy() {
+            private final SortedMap<String, Long> waitStarts = new TreeMap<>();
+            private PlacementController decision = Invariants.strictController(waitStarts);
+
+            @Override
+            public void restart() {
+                decision = Invariants.strictController(waitStarts);
+            }
+
+            @Override
+            public Map<String, Move> moves() {
+                return decision.moves();
+            }
+
             @Override
             public List<Command> decide(PlacementSnapshot snapshot) {
                 return decision.decide(snapshot);

@@ -68,6 +68,7 @@ final class ScheduledDonor {
         ShardPhase phase = ShardPhase.FETCHING;
         long bytesToLoad;
         long rowsComputed;
+        ShardStatus.TurnCounts turns = ShardStatus.TurnCounts.NONE;
 
         Shard(ScheduledDonor donor, Instance instance) {
             this.donor = donor;
@@ -344,6 +345,8 @@ final class ScheduledDonor {
                 new ShardStatus.RepairStats(0, 0, 0),
                 new ShardStatus.PrefixCacheStats(cached.size(), cachedCells, 0),
                 ShardStatus.Draft.NONE,
-                ShardStatus.Projector.NONE);
+                ShardStatus.Projector.NONE,
+                null,
+                shard.turns);
     }
 }

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.placement.Distances;
+import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
@@ -40,7 +41,7 @@ import java.util.TreeSet;
 
 /**
  * A simulated coordinator: the production lease, placement and routing code over a log replica.
- * Only the log survives a restart.
+ * Only the log and the starts of waits survive a restart.
  */
 final class VirtualCoordinator {
     private static final long SEND_DELAY_MILLIS = 20;
@@ -53,7 +54,7 @@ final class VirtualCoordinator {
     private final SortedMap<String, ControlPath> attached = new TreeMap<>();
     private LeaseTable leases;
     private Liveness liveness;
-    private PlacementStrategy placement;
+    private final PlacementStrategy placement;
     private RecentLosses losses = new RecentLosses();
     private RouteSelector routeService;
     private RouteRepairer repairs;
@@ -84,7 +85,7 @@ final class VirtualCoordinator {
         boot++;
         leases = new LeaseTable(world.nowMillis());
         liveness = new Liveness(log, leases, world::nowMillis);
-        placement = world.newPlacementStrategy();
+        placement.restart();
         losses = new RecentLosses();
         routeService = newRouteService();
         repairs = newRepairService();
@@ -95,26 +96,26 @@ final class VirtualCoordinator {
     }
 
     private RouteSelector newRouteService() {
-        PlacementStrategy decision = placement;
+
         return new PoolRouteSelector(
                 log,
                 liveness,
                 new LatencyTable(),
                 losses,
-                model -> decision.shortfalls().getOrDefault(model, ""),
+                model -> placement.shortfalls().getOrDefault(model, ""),
                 this::seal,
                 () -> new SessionId(random.nextLong(), random.nextLong()),
                 PoolClock.of(world::nowMillis));
     }
 
     private RouteRepairer newRepairService() {
-        PlacementStrategy decision = placement;
+
         return new PoolRouteRepairer(
                 log,
                 liveness,
                 new LatencyTable(),
                 losses,
-                model -> decision.shortfalls().getOrDefault(model, ""),
+                model -> placement.shortfalls().getOrDefault(model, ""),
                 this::seal,
                 world::nowMillis);
     }
@@ -147,6 +148,16 @@ final class VirtualCoordinator {
 
     boolean isUp() {
         return up;
+    }
+
+    /** True if it leads, and announces a wait for a model's absent worker that is not overdue. */
+    boolean awaitsWorker(String modelId) {
+        Move move = placement.moves().get(modelId);
+        return up
+                && log.isLeader()
+                && move != null
+                && move.state() == Move.State.ABSENT_WORKER
+                && world.nowMillis() < move.deadlineMillis();
     }
 
     RouteSelector routeService() {
@@ -217,7 +228,13 @@ final class VirtualCoordinator {
         if (refusal.isPresent()) {
             world.trace().log(id, "has a proposal rejected: " + refusal.get().message());
         } else if (command instanceof AdoptPlacement adopt) {
-            world.trace().log(id, "adopts placement " + adopt.placement().generation());
+            world.trace()
+                    .log(
+                            id,
+                            "adopts placement "
+                                    + adopt.placement().generation()
+                                    + ": "
+                                    + Invariants.describe(adopt.placement()));
             world.invariants().checkPlacement(snapshot, adopt.placement());
         }
     }

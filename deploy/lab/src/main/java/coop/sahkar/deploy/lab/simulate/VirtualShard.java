@@ -68,7 +68,9 @@ final class VirtualShard {
                 new ShardStatus.RepairStats(0, 0, 0),
                 new ShardStatus.PrefixCacheStats(0, 0, 0),
                 ShardStatus.Draft.NONE,
-                ShardStatus.Projector.NONE);
+                ShardStatus.Projector.NONE,
+                null,
+                ShardStatus.TurnCounts.NONE);
     }
 
     static ShardStatus.Phase reported(ShardPhase phase) {

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.deploy.lab.simulate.ScheduledDonor.Shard;
@@ -181,6 +182,13 @@ final class WeekChat {
 
     /** Ends the response; returns whether another turn follows. */
     boolean finish(long nowMillis) {
+        ShardStatus.TurnCounts old = route.getFirst().turns;
+        route.getFirst().turns =
+                new ShardStatus.TurnCounts(
+                        old.turns() + 1,
+                        old.cachedTokens() + cachedTokens,
+                        old.promptTokens() + promptTokens - cachedTokens,
+                        old.responseTokens() + outputTokens);
         state = State.IDLE;
         cachedTokens = tokens();
         promptTokens = cachedTokens + clients.turnTokens().sample(random);

@@ -81,7 +81,7 @@ public final class WeekSimulation implements PlanOutcome {
     private final Consumer<String> trace;
     private final SortedMap<String, ScheduledDonor> donors = new TreeMap<>();
     private final LeaseTable leases = new LeaseTable(START_MILLIS);
-    private final PlacementController controller = new PlacementController();
+    private final PlacementController controller = Invariants.strictController(new TreeMap<>());
     private final ContextLimits contextLimits = new ContextLimits();
     private final List<Arrivals> arrivals = new ArrayList<>();
     private final List<WeekChat> chats = new ArrayList<>();
@@ -304,7 +304,7 @@ public final class WeekSimulation implements PlanOutcome {
         for (Command command : controller.decide(snapshot)) {
             if (command instanceof AdoptPlacement) {
                 apply(command);
-                onEvent("placement " + MakeBeforeBreak.describe(state.placement()));
+                onEvent("placement " + Invariants.describe(state.placement()));
                 countShrunkContexts();
             }
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
@@ -149,6 +150,14 @@ final class World {
         gapMonitor.expectStablePlacement();
         runUntil(faultsEndMillis + scenario.healMillis());
         invariants.checkAll(this);
+        if (!gapMonitor.isPlacementStable()) {
+            // The wait for an absent worker outlasts the faults, and its end starts a move.
+            runUntil(
+                    Math.max(scheduler.now(), faultsEndMillis + Liveness.MAX_OUTAGE_MILLIS)
+                            + scenario.healMillis() / 2);
+            gapMonitor.expectStablePlacement();
+            runUntil(scheduler.now() + scenario.healMillis() / 2);
+        }
         gapMonitor.checkPlacementStable();
         awaitQuiescence();
         gapMonitor.checkCovered();

@@ -1,25 +1,21 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.liveness.HeldShard;
-import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.stream.Stream;
 
 /**
- * Chooses the models that get memory, and plans for them. Pinned models come first, then each model
- * of the {@link LoadOrder} that fits beside those before it, with the context that it has without
- * them. No context shrinks for another model. A model gives way only once its successor is on the
- * workers' disks, and is drained first if it has running responses. Pure.
+ * Chooses the models that get memory. Pinned models come first, then each model of the {@link
+ * LoadOrder} that fits beside those before it, with the context that it has without them. No
+ * context shrinks for another model. A model gives way only once its successor is on the workers'
+ * disks. Pure.
  */
-final class Residency {
+final class ResidentModels {
     /** Beyond this many unloaded models, only their weights are compared with the memory. */
     private static final int MAX_TRIAL_PLANS = 16;
 
@@ -38,20 +34,12 @@ final class Residency {
     private final Map<String, String> shortfallsAlone = new TreeMap<>();
 
     /** The outcome of each list of models that was tried. */
-    private final Map<List<String>, Map<String, ModelAllocation>> trials = new LinkedHashMap<>();
+    private final Map<List<String>, Layout> trials = new LinkedHashMap<>();
 
-    /**
-     * A plan, with a shortfall for each model that no request could load.
-     *
-     * @param draining the models that accept no new requests, and are unloaded once they are idle
-     */
-    record Result(Plan plan, Set<String> draining) {}
-
-    private Residency(PlanInput input, LoadOrder order) {
+    ResidentModels(PlanInput input, LoadOrder order) {
         this.input = input;
         this.order = order;
-        this.lentBytes =
-                input.workers().stream().mapToLong(w -> w.memoryBytes() + w.gpus().bytes()).sum();
+        this.lentBytes = input.workers().stream().mapToLong(PlanWorker::lentBytes).sum();
         Map<String, PlanModel> byId = new TreeMap<>();
         input.models().forEach(model -> byId.put(model.id(), model));
         this.pinned =
@@ -59,79 +47,56 @@ final class Residency {
         this.onDemand = order.models().stream().map(byId::get).filter(Objects::nonNull).toList();
     }
 
-    static Result plan(PlanInput input, LoadOrder order) {
-        return new Residency(input, order).plan(new Prefetches(input), MAX_ROUNDS);
+    /**
+     * Returns the models that get memory now, and adds the shards to prefetch for those that
+     * follow.
+     */
+    List<PlanModel> choose(List<Replica> upcoming) {
+        return choose(upcoming, MAX_ROUNDS);
     }
 
-    private Result plan(Prefetches prefetches, int rounds) {
+    private List<PlanModel> choose(List<Replica> upcoming, int rounds) {
         if (order.expired().isEmpty()
                 && (onDemand.isEmpty() || input.models().size() == 1 || allFit())) {
-            return result(KvCacheSizer.plan(input), input.models(), Set.of(), prefetches);
+            return input.models();
         }
         List<PlanModel> wanted =
                 onDemand.stream().filter(model -> !order.expired().contains(model.id())).toList();
         List<PlanModel> resident = select(wanted);
-        if (rounds > 0
-                && wanted.stream()
-                        .anyMatch(model -> !resident.contains(model) && input.isServed(model))) {
-            List<PlanModel> others = new ArrayList<>(input.models());
-            for (PlanModel model : resident) {
-                if (!order.placed().contains(model.id())
-                        && !input.isServed(model)
-                        && prefetches.add(outcome(resident, model).primary())) {
-                    others.remove(model);
-                }
-            }
-            if (others.size() < input.models().size()) {
-                return new Residency(input.withModels(others), order).plan(prefetches, rounds - 1);
+        ActiveShards active = new ActiveShards(input);
+        if (rounds == 0 || wanted.stream().filter(active::isServed).allMatch(resident::contains)) {
+            return resident;
+        }
+        List<PlanModel> others = new ArrayList<>(input.models());
+        for (PlanModel model : resident) {
+            List<Replica> chain = PlannedShard.replicas(outcome(resident, model).primary());
+            List<Replica> all = Stream.concat(upcoming.stream(), chain.stream()).toList();
+            List<Replica> pending = active.pending(all).stream().filter(chain::contains).toList();
+            if (!order.placed().contains(model.id()) && upcoming.addAll(pending)) {
+                others.remove(model);
             }
         }
-        Set<String> draining = new TreeSet<>(order.busy());
-        resident.forEach(model -> draining.remove(model.id()));
-        // Nothing is loaded or unloaded until the responses have finished.
-        List<PlanModel> loaded =
-                draining.isEmpty()
-                        ? resident
-                        : Stream.concat(pinned.stream(), wanted.stream())
-                                .filter(model -> order.placed().contains(model.id()))
-                                .toList();
-        return result(KvCacheSizer.plan(input.withModels(loaded)), loaded, draining, prefetches);
+        return others.size() == input.models().size()
+                ? resident
+                : new ResidentModels(input.withModels(others), order).choose(upcoming, rounds - 1);
     }
 
-    /** Adds what the plan does not know: the prospects of the models that it leaves out. */
-    private Result result(
-            Plan plan, List<PlanModel> loaded, Set<String> draining, Prefetches prefetches) {
-        SortedMap<String, String> shortfalls = new TreeMap<>(plan.shortfalls());
-        SortedMap<String, Plan.ShortContext> shortContexts = new TreeMap<>(plan.shortContexts());
-        if (!draining.isEmpty() && !pinned.isEmpty()) {
-            // A pinned model that only waits for those responses lacks nothing.
-            pinned.forEach(model -> shortfalls.remove(model.id()));
-            shortfalls.putAll(KvCacheSizer.plan(input.withModels(pinned)).shortfalls());
-        }
+    /** Adds how the models that are unloaded or crowded out would fare on request. */
+    void addProspects(
+            Set<String> resident,
+            Map<String, String> shortfalls,
+            Map<String, Target.ShortContext> contexts) {
         for (PlanModel model : onDemand) {
-            boolean crowdedOut =
-                    shortfalls.containsKey(model.id()) && loaded.size() > pinned.size() + 1;
-            if (!loaded.contains(model) || crowdedOut) {
-                shortfalls.compute(
-                        model.id(),
-                        (_, _) -> shortfallAlone(model).isEmpty() ? null : shortfallAlone(model));
+            String id = model.id();
+            if (!resident.contains(id)
+                    || (shortfalls.containsKey(id) && resident.size() > pinned.size() + 1)) {
+                String shortfall = shortfallAlone(model);
+                shortfalls.compute(id, (_, _) -> shortfall.isEmpty() ? null : shortfall);
                 if (shortfallsAlone.size() <= MAX_TRIAL_PLANS) {
-                    alone(model)
-                            .shortContext()
-                            .ifPresent(context -> shortContexts.put(model.id(), context));
+                    alone(model).shortContext().ifPresent(context -> contexts.put(id, context));
                 }
             }
         }
-        SortedMap<String, List<HeldShard>> downloads = new TreeMap<>(prefetches.byWorker());
-        plan.prefetches()
-                .forEach((worker, shards) ->
-                        downloads.merge(
-                                worker,
-                                shards,
-                                (first, later) ->
-                                        Stream.concat(first.stream(), later.stream()).toList()));
-        return new Result(
-                new Plan(plan.assignments(), shortfalls, downloads, shortContexts), draining);
     }
 
     private List<PlanModel> select(List<PlanModel> wanted) {
@@ -148,10 +113,8 @@ final class Residency {
                             && context(alone(model)) == 0;
             if ((awaits || keepsContext(trial, model)) && harmsNone(resident, trial)) {
                 resident = trial;
-            } else if (resident.size() == pinned.size()
-                    && context(alone(model)) == 0
-                    && shortfallAlone(model).isEmpty()) {
-                return trial; // It fits only with the workers whose hours end soon.
+            } else if (resident.size() == pinned.size() && fitsUntilStop(model)) {
+                return trial;
             }
         }
         // A model that has lost a worker keeps its other shards while no model needs their memory.
@@ -166,6 +129,19 @@ final class Residency {
         return resident;
     }
 
+    /** True if a model fits beside the pinned ones thanks to the workers whose hours end soon. */
+    private boolean fitsUntilStop(PlanModel model) {
+        if (context(alone(model)) == 0) {
+            return shortfallAlone(model).isEmpty();
+        }
+        if (!order.placed().contains(model.id()) || input.atScheduledStop().equals(input)) {
+            return false;
+        }
+        Layout withAll = Layout.foresee(input.withModels(plus(pinned, model)));
+        return pinned.stream()
+                .allMatch(one -> context(withAll.model(one.id())) >= context(outcome(pinned, one)));
+    }
+
     private static List<PlanModel> plus(List<PlanModel> models, PlanModel model) {
         return Stream.concat(models.stream(), Stream.of(model)).toList();
     }
@@ -176,27 +152,17 @@ final class Residency {
     private boolean weightsFit(List<PlanModel> models) {
         return models.stream()
                         .filter(model -> !pinned.contains(model))
-                        .mapToLong(model ->
-                                model.footprint()
-                                        .blockBytes()
-                                        .sum(new Span(0, model.cuts().blockCount())))
+                        .mapToLong(model -> model.footprint().blockBytes().sum(model.layers()))
                         .sum()
                 <= lentBytes;
     }
 
-    /**
-     * Returns how a model fares among others. Like the planner, it does without stopping workers.
-     */
+    /** Returns how a model fares among others, without the workers whose hours end soon. */
     private ModelAllocation outcome(List<PlanModel> models, PlanModel model) {
-        return Objects.requireNonNull(
-                trials.computeIfAbsent(
-                                models.stream().map(PlanModel::id).toList(),
-                                _ ->
-                                        Planner.foresee(
-                                                KvCacheSizer.cap(
-                                                        input.withModels(models)
-                                                                .atScheduledStop())))
-                        .get(model.id()));
+        return trials.computeIfAbsent(
+                        models.stream().map(PlanModel::id).toList(),
+                        _ -> Layout.foresee(input.withModels(models).atScheduledStop()))
+                .model(model.id());
     }
 
     private ModelAllocation alone(PlanModel model) {
@@ -232,9 +198,16 @@ final class Residency {
                 });
     }
 
+    /** True if no model loses context, or its start without a download, among all. */
     private boolean allFit() {
         List<PlanModel> all = input.models();
-        return weightsFit(all) && all.stream().allMatch(model -> keepsContext(all, model));
+        return weightsFit(all)
+                && all.stream().allMatch(model -> keepsContext(all, model))
+                && onDemand.stream()
+                        .limit(MAX_TRIAL_PLANS)
+                        .allMatch(model ->
+                                outcome(all, model).startsFromDisk()
+                                        || !alone(model).startsFromDisk());
     }
 
     private String shortfallAlone(PlanModel model) {
@@ -248,7 +221,7 @@ final class Residency {
                     model.id(),
                     fits
                             ? ""
-                            : KvCacheSizer.plan(input.withModels(trial))
+                            : Layouts.best(input.withModels(trial))
                                     .shortfalls()
                                     .getOrDefault(model.id(), ""));
         }

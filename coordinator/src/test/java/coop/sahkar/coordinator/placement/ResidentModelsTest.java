@@ -12,6 +12,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -22,7 +23,7 @@ import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
 /** Which models get the memory of workers that can hold two of them. */
-class ResidencyTest {
+class ResidentModelsTest {
     private static final long MB = 1_000_000;
 
     private final Map<String, Set<HeldShard>> disks = new TreeMap<>();
@@ -42,7 +43,7 @@ class ResidencyTest {
                         0,
                         256,
                         ShardBuffers.of(64, 1000, 1));
-        return new PlanModel(
+        return PlanFixtures.denseModel(
                 name,
                 name,
                 footprint,
@@ -58,7 +59,7 @@ class ResidencyTest {
     }
 
     /** Plans once; the models that are not in {@code order} are pinned. */
-    private Residency.Result plan(List<String> models, String... order) {
+    private Plan plan(List<String> models, String... order) {
         List<PlanWorker> serving =
                 workers.stream()
                         .map(id ->
@@ -67,27 +68,34 @@ class ResidencyTest {
                                         .serving(current.of(id))
                                         .withOnDisk(List.copyOf(disks.getOrDefault(id, Set.of()))))
                         .toList();
-        return Residency.plan(
+        Map<Activity.WorkerShard, Activity.Use> uses = new LinkedHashMap<>();
+        for (String id : workers) {
+            for (AssignedShard shard : current.of(id)) {
+                uses.put(
+                        new Activity.WorkerShard(id, shard.modelId(), shard.span()),
+                        new Activity.Use(busy.contains(shard.modelId()), false, 0));
+            }
+        }
+        return Plan.next(
                 new PlanInput(
                         serving,
-                        models.stream().map(ResidencyTest::model).toList(),
+                        models.stream().map(ResidentModelsTest::model).toList(),
                         current,
                         4096,
                         256),
-                new LoadOrder(List.of(order), placed(), expired, busy, true));
+                new LoadOrder(List.of(order), placed(), expired, true),
+                new Activity(0, uses, Map.of(), Map.of()));
     }
 
-    private Residency.Result settle(List<String> models, String... order) {
+    private Plan settle(List<String> models, String... order) {
         for (int step = 0; step < 12; step++) {
-            Residency.Result result = plan(models, order);
-            if (result.plan().assignments().equals(current.assignments())) {
+            Plan result = plan(models, order);
+            if (result.assignments().equals(current.assignments())) {
                 return result;
             }
             current =
                     new Placement(
-                            current.generation() + 1,
-                            current.generation(),
-                            result.plan().assignments());
+                            current.generation() + 1, current.generation(), result.assignments());
             current.assignments()
                     .forEach((id, shards) ->
                             shards.forEach(shard ->
@@ -109,7 +117,7 @@ class ResidencyTest {
         List<String> all = List.of("a", "b", "c");
         settle(all, "a", "b", "c");
         assertThat(placed()).containsOnly("a", "b");
-        assertThat(settle(all, "c", "b", "a").plan().shortfalls()).isEmpty();
+        assertThat(settle(all, "c", "b", "a").shortfalls()).isEmpty();
         assertThat(placed()).containsOnly("b", "c");
     }
 
@@ -117,11 +125,10 @@ class ResidencyTest {
     void aPinnedModelStaysAndOneThatFitsNowhereEvictsNothing() {
         List<String> all = List.of("a", "b", "huge", "pinned");
         settle(all, "a", "b", "huge");
-        Residency.Result result = settle(all, "huge", "b", "a");
+        Plan result = settle(all, "huge", "b", "a");
         assertThat(placed()).containsOnly("pinned", "b");
-        assertThat(result.plan().shortfalls()).containsOnlyKeys("huge");
-        assertThat(result.plan().shortfalls().get("huge"))
-                .contains("more memory", "sahkar models unpin");
+        assertThat(result.shortfalls()).containsOnlyKeys("huge");
+        assertThat(result.shortfalls().get("huge")).contains("more memory", "sahkar models unpin");
     }
 
     @Test
@@ -129,10 +136,10 @@ class ResidencyTest {
         List<String> all = List.of("a", "b", "c");
         settle(all, "a", "b", "c");
         busy = Set.of("a", "b");
-        assertThat(settle(all, "c", "b", "a").draining()).containsOnly("a");
+        assertThat(settle(all, "c", "b", "a").step().draining()).containsOnly("a");
         assertThat(placed()).containsOnly("a", "b");
         busy = Set.of("b");
-        assertThat(settle(all, "c", "b", "a").draining()).isEmpty();
+        assertThat(settle(all, "c", "b", "a").step().draining()).isEmpty();
         assertThat(placed()).containsOnly("b", "c");
     }
 
@@ -140,7 +147,7 @@ class ResidencyTest {
     void anExpiredModelIsUnloadedAlthoughMemoryIsFree() {
         settle(List.of("a"), "a");
         expired = Set.of("a");
-        assertThat(settle(List.of("a"), "a").plan().shortfalls()).isEmpty();
+        assertThat(settle(List.of("a"), "a").shortfalls()).isEmpty();
         assertThat(placed()).isEmpty();
     }
 
@@ -152,7 +159,6 @@ class ResidencyTest {
         workers = List.of("w0", "w00", "w1", "w2");
         List<Span> stored = new ArrayList<>();
         plan(List.of("a"), "a")
-                .plan()
                 .assignments()
                 .forEach((id, shards) ->
                         shards.stream()
@@ -169,10 +175,10 @@ class ResidencyTest {
         settle(all, "a", "b", "c");
         busy = Set.of("a", "b");
 
-        Residency.Result result = settle(all, "a", "b");
+        Plan result = settle(all, "a", "b");
 
-        assertThat(result.draining()).containsOnly("b");
-        assertThat(result.plan().shortfalls()).isEmpty();
+        assertThat(result.step().draining()).containsOnly("b");
+        assertThat(result.shortfalls()).isEmpty();
         assertThat(placed()).containsOnly("a", "b");
     }
 

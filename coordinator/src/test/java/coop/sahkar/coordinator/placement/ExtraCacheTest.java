@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** KV caches take unused memory, and give it back. */
-class KvCacheSizerTest {
+class ExtraCacheTest {
     private static final long MB = 1_000_000;
     private final PlannedPool pool = new PlannedPool(Distances.NONE);
 
@@ -31,7 +31,7 @@ class KvCacheSizerTest {
                         3840,
                         1280,
                         ShardBuffers.of(960, 49_152, 15));
-        return new PlanModel(
+        return PlanFixtures.denseModel(
                 name,
                 name,
                 footprint,
@@ -148,7 +148,7 @@ class KvCacheSizerTest {
         settle(two, model("m", 0, 32_768));
 
         assertThat(pool.steps)
-                .map(KvCacheSizerTest::cells)
+                .map(ExtraCacheTest::cells)
                 .containsExactly(List.of(32_768, 16_384), List.of(32_768, 32_768));
     }
 }

@@ -1,0 +1,421 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.coordinator.cost.Pipeline;
+import coop.sahkar.coordinator.cost.Turn;
+import coop.sahkar.coordinator.placement.PlanModel.Absence;
+import coop.sahkar.coordinator.placement.StageCosts.Purpose;
+import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.IntFunction;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Gives each model its primary chain: the one that a single chat uses. All other shards are spares.
+ * A chain is replaced by one with a longer context, up to the wanted one, or with the requested
+ * number of stages, or by a clearly cheaper one; {@link ChainFinder} searches for all of them.
+ */
+final class PrimaryChains {
+
+    /** A model that computes a token in less time is not moved for speed. */
+    private static final double MIN_TUNED_NANOS = 3e6;
+
+    private final PlanInput input;
+    private final List<WorkerAllocation> workers;
+    private final ActiveShards active;
+
+    /** The workers that can load a model, by what a model demands of them. */
+    private final Map<List<Object>, Candidates> capable = new LinkedHashMap<>();
+
+    /** What a search is for. */
+    enum Mode {
+        /** A plan that also moves the model for speed. */
+        TUNE,
+        /** A plan that moves it only for its context or its stages. */
+        KEEP,
+        /** The chain that the model has in the end, after all downloads and waits. */
+        FORESEE
+    }
+
+    PrimaryChains(PlanInput input, ActiveShards active, List<WorkerAllocation> workers) {
+        this.input = input;
+        this.workers = workers;
+        this.active = active;
+    }
+
+    /** Chooses the primary chain among a model's shards, if possible one that serves images. */
+    void choose(ModelAllocation model) {
+        model.needsImages = model.spec().footprint().profile().projector().isPresent();
+        Chain best = bestAssigned(model);
+        if (best == null && model.needsImages) {
+            model.needsImages = false;
+            best = bestAssigned(model);
+        }
+        if (best != null) {
+            adopt(model, best);
+        }
+    }
+
+    private @Nullable Chain bestAssigned(ModelAllocation model) {
+        List<PlannedShard> usable = new ArrayList<>(model.shards());
+        usable.removeIf(shard -> model.needsImages && !shard.worker().supportsImages(shard.span()));
+        List<Integer> sizes =
+                usable.stream().map(PlannedShard::kvCells).distinct().sorted().toList();
+        return bestOfSizes(
+                model,
+                sizes.reversed(),
+                cells -> {
+                    List<Chain.Stage> shards =
+                            stages(usable.stream().filter(one -> one.kvCells() >= cells).toList());
+                    return new StoredChains(costs(model, cells, Purpose.IMPROVE), shards)
+                            .complete(model.spec().minStages());
+                });
+    }
+
+    /** Replaces a model's primary chain by a better one, or gives it its first. */
+    void place(ModelAllocation model, Mode mode) {
+        model.absence = mode == Mode.FORESEE ? Absence.NONE : model.absence;
+        if (model.primary().isEmpty()) {
+            placeFirst(model, mode);
+        } else {
+            improve(model, mode);
+        }
+        if (model.primary().isEmpty()
+                && model.isCovered()
+                && !input.supportsMultiStage()
+                && !active.isServed(model.spec())) {
+            extraShards(model).forEach(model::remove);
+        }
+        if (model.primary().isEmpty() || model.kvCells() < contextCells(model)) {
+            model.missingBytes =
+                    ShortfallMessages.missingBytes(
+                            model, capable(model).all(), contextCells(model));
+        }
+    }
+
+    /** Moves a model for speed, once every model has its memory and any earlier move is over. */
+    void tune(ModelAllocation model) {
+        if (!model.primary().isEmpty()
+                && model.primary().stream().allMatch(PlannedShard::isServing)
+                && model.absence == Absence.NONE
+                && referenceNanos(model) >= MIN_TUNED_NANOS) {
+            improve(model, Mode.TUNE);
+        }
+    }
+
+    /** Uses a shard that has recently failed only if there is no other chain. */
+    private void placeFirst(ModelAllocation model, Mode mode) {
+        Chain chain = cover(model);
+        if (chain == null && workers.stream().anyMatch(one -> !one.spec().failed().isEmpty())) {
+            model.ignoresFailures = true;
+            chain = cover(model);
+        }
+        if (chain != null && (mode == Mode.FORESEE || change(model, chain).isAllowed(false))) {
+            adopt(model, chain);
+        }
+        Absence actual = model.absence;
+        while (chain == null && model.absence != Absence.NONE) {
+            Absence ended = model.absence;
+            model.absence = ended == Absence.BRIEF ? Absence.RECENT : Absence.NONE;
+            chain = cover(model);
+            model.awaited = chain == null ? Absence.NONE : ended;
+        }
+        model.absence = actual;
+        model.ignoresFailures = false;
+    }
+
+    /** Moves a model with a projector to workers that serve images, unless that would stop it. */
+    void placeForImages(ModelAllocation model) {
+        if (model.spec().footprint().profile().projector().isPresent()
+                && !model.primary().stream().allMatch(s -> s.worker().supportsImages(s.span()))) {
+            model.needsImages = true;
+            Chain chain = cover(model);
+            if (chain != null && change(model, chain).isAllowed(false)) {
+                adopt(model, chain);
+            }
+        }
+        model.needsImages = false; // Spares may serve only text.
+    }
+
+    private ChainChange change(ModelAllocation model, Chain chain) {
+        return new ChainChange(active, model, chain);
+    }
+
+    private StageCosts costs(ModelAllocation model, int cells, Purpose purpose) {
+        return new StageCosts(model, cells, input.distances(), referenceNanos(model), purpose);
+    }
+
+    /** Finds spare shards for these layers, on workers that have no shard of the model. */
+    Optional<Chain> findSpare(ModelAllocation model, Span range) {
+        List<WorkerAllocation> others =
+                capable(model).all().stream()
+                        .filter(worker -> worker.shardOf(model) == null)
+                        .toList();
+        StageCosts costs = costs(model, model.kvCells(), Purpose.SPARE);
+        return new ChainFinder(
+                        costs,
+                        range,
+                        others,
+                        range.length() == model.blockCount() ? minStages(model) : 1)
+                .find();
+    }
+
+    /** Finds a first chain, with fewer stages than requested if there is no other. */
+    private @Nullable Chain cover(ModelAllocation model) {
+        int minCells =
+                model.absence == Absence.BRIEF ? Math.min(model.kvCells(), contextCells(model)) : 0;
+        List<WorkerAllocation> all = capable(model).all();
+        List<WorkerAllocation> shortlist = capable(model).shortlist(model);
+        Chain chain =
+                shortlist.size() == all.size()
+                        ? null
+                        : search(
+                                model,
+                                shortlist,
+                                minStages(model),
+                                Math.max(minCells, contextCells(model)),
+                                _ -> Purpose.SERVE);
+        for (int stages = minStages(model); chain == null && stages > 0; stages--) {
+            chain = search(model, all, stages, minCells, _ -> Purpose.SERVE);
+        }
+        return chain;
+    }
+
+    private void improve(ModelAllocation model, Mode mode) {
+        if (!model.shards().stream().allMatch(shard -> shard.worker().isReporting())) {
+            return; // Its GPUs and its disk are unknown until it reports.
+        }
+        int context = Math.min(model.kvCells(), contextCells(model));
+        boolean tooFewStages = model.primary().size() < minStages(model);
+        boolean served = model.spec().hasRoute(active.serving(model.spec()));
+        boolean forSpeed = !served || mode == Mode.TUNE;
+        if (context == contextCells(model) && !tooFewStages && !forSpeed) {
+            return;
+        }
+        Purpose purpose = served ? Purpose.IMPROVE : Purpose.SERVE;
+        Chain found =
+                search(
+                        model,
+                        capable(model).shortlist(model),
+                        minStages(model),
+                        forSpeed || tooFewStages ? context : context + 1,
+                        cells ->
+                                tooFewStages
+                                                || (served
+                                                        && Math.min(cells, contextCells(model))
+                                                                > context)
+                                        ? Purpose.GROW
+                                        : purpose);
+        if (found == null) {
+            return;
+        }
+        ChainChange change = change(model, found);
+        boolean needed = tooFewStages || Math.min(found.kvCells(), contextCells(model)) > context;
+        StageCosts costs = costs(model, model.kvCells(), purpose);
+        double gain = needed ? 0 : change.gainOver(costs.chain(stages(model.primary())), costs);
+        boolean repays = gain > 0 && input.leaving().isEmpty() && change.isRepaidBy(gain, costs);
+        if ((needed || gain > 0) && (mode == Mode.FORESEE || change.isAllowed(repays))) {
+            model.movesForSpeed = served && repays;
+            adopt(model, found);
+        }
+    }
+
+    private @Nullable Chain search(
+            ModelAllocation model,
+            List<WorkerAllocation> candidates,
+            int minStages,
+            int minCells,
+            IntFunction<Purpose> purpose) {
+        List<Integer> sizes =
+                model.spec().cacheSizes(input.kvPositions(), input.minKvPositions()).stream()
+                        .filter(cells -> cells >= minCells)
+                        .toList();
+        return bestOfSizes(
+                model,
+                sizes,
+                cells ->
+                        new ChainFinder(
+                                        costs(model, cells, purpose.apply(cells)),
+                                        model.spec().layers(),
+                                        candidates,
+                                        minStages)
+                                .find());
+    }
+
+    /**
+     * Returns the chain with the largest KV cache. Cells beyond the wanted context only add
+     * sessions, so they are given up for a clearly cheaper chain, and in a first placement for
+     * spares.
+     */
+    private @Nullable Chain bestOfSizes(
+            ModelAllocation model, List<Integer> sizes, IntFunction<Optional<Chain>> finder) {
+        double minGain = ChainChange.minGain(referenceNanos(model));
+        Chain best = null;
+        for (int cells : sizes) {
+            if (best != null && cells < contextCells(model)) {
+                break;
+            }
+            Chain chain = finder.apply(cells).orElse(null);
+            if (best == null || chain == null) {
+                best = best == null ? chain : best;
+                continue;
+            }
+            double gain = best.cost() - chain.cost();
+            if (gain > minGain || (gain >= -minGain && hasBetterSpares(model, chain, best))) {
+                best = chain;
+            }
+        }
+        return best;
+    }
+
+    private boolean hasBetterSpares(ModelAllocation model, Chain chain, Chain other) {
+        if (!model.shards().isEmpty()) {
+            return false;
+        }
+        int cells = cellsAfterLoss(model, other);
+        return cells < contextCells(model) && cellsAfterLoss(model, chain) > cells;
+    }
+
+    /** Returns the KV positions that would remain after losing any one worker of a first chain. */
+    private int cellsAfterLoss(ModelAllocation model, Chain chain) {
+        chain.stages()
+                .forEach(stage -> model.assign(stage.worker(), stage.span(), chain.kvCells()));
+        int cells = StandbyPlanner.cellsAfterLoss(model, workers, input);
+        List.copyOf(model.shards()).forEach(model::remove);
+        return cells;
+    }
+
+    /** Makes a chain the primary one, and removes the shards that are in its way or of no use. */
+    private void adopt(ModelAllocation model, Chain chain) {
+        List<PlannedShard> primary = new ArrayList<>();
+        for (Chain.Stage stage : chain.stages()) {
+            primary.add(
+                    model.shards().stream()
+                            .filter(shard ->
+                                    shard.worker() == stage.worker()
+                                            && shard.span().equals(stage.span())
+                                            && shard.kvCells() >= chain.kvCells())
+                            .findFirst()
+                            .orElseGet(() -> assign(model, stage, chain.kvCells())));
+        }
+        model.setPrimary(primary);
+        Set<Span> spans = primary.stream().map(PlannedShard::span).collect(Collectors.toSet());
+        boolean shortcut = model.stages() < Math.min(primary.size(), model.spec().minStages());
+        model.shards().stream()
+                .filter(shard ->
+                        shard.kvCells() < model.kvCells()
+                                || (shortcut && !spans.contains(shard.span())))
+                .toList()
+                .forEach(model::remove);
+        extraShards(model).forEach(model::remove);
+        model.orphans().forEach(model::remove);
+    }
+
+    private static PlannedShard assign(ModelAllocation model, Chain.Stage stage, int kvCells) {
+        WorkerAllocation worker = stage.worker();
+        worker.shards().stream()
+                .filter(shard -> shard.model() == model)
+                .toList()
+                .forEach(model::remove);
+        List<PlannedShard> spares =
+                worker.shards().stream()
+                        .filter(PlannedShard::isSpare)
+                        .sorted(
+                                Comparator.comparingInt(
+                                        shard -> -shard.model().replicaCount(shard.span())))
+                        .toList();
+        for (PlannedShard spare : spares) {
+            if (model.costs().memoryBytes(stage.span(), kvCells, worker) > worker.freeBytes()
+                    || !worker.mayKeep(model, stage.span())) {
+                spare.model().remove(spare);
+            }
+        }
+        return model.assign(worker, stage.span(), kvCells);
+    }
+
+    /**
+     * Returns all but one of each worker's shards of a model. {@link StandbyPlanner} adds those
+     * that are needed.
+     */
+    private static List<PlannedShard> extraShards(ModelAllocation model) {
+        Set<Span> primarySpans =
+                model.primary().stream().map(PlannedShard::span).collect(Collectors.toSet());
+        Set<Integer> seen = new TreeSet<>();
+        List<PlannedShard> extra = new ArrayList<>();
+        model.shards().stream()
+                .filter(shard -> shard.worker().shardCount(model) > 1)
+                .sorted(
+                        Comparator.comparing(
+                                        (PlannedShard shard) -> !model.primary().contains(shard))
+                                .thenComparing(shard -> !primarySpans.contains(shard.span())))
+                .forEachOrdered(shard -> {
+                    if (!seen.add(shard.worker().index())) {
+                        extra.add(shard);
+                    }
+                });
+        return extra;
+    }
+
+    private static List<Chain.Stage> stages(List<PlannedShard> shards) {
+        return shards.stream().map(shard -> new Chain.Stage(shard.worker(), shard.span())).toList();
+    }
+
+    private int contextCells(ModelAllocation model) {
+        return model.spec().contextPositions(input.kvPositions());
+    }
+
+    Pipeline pipeline(ModelAllocation model, Turn turn) {
+        return costs(model, model.kvCells(), Purpose.SERVE).pipeline(stages(model.primary()), turn);
+    }
+
+    /** Returns roughly the score: of the primary chain, or else of the fastest worker. */
+    private double referenceNanos(ModelAllocation model) {
+        PlanModel spec = model.spec();
+        Turn turn = model.costs().turn(model.kvCells());
+        if (model.primary().isEmpty()) {
+            double rows = 1 + (double) turn.promptTokens() / turn.responseTokens();
+            double bytes =
+                    spec.experts().activeShare() * spec.footprint().decodeBytes(spec.layers());
+            return rows
+                    * Math.max(
+                            StageCosts.MIN_REFERENCE_NANOS,
+                            1e9 * bytes / capable(model).maxBytesPerSecond());
+        }
+        return model.primary().stream()
+                .map(shard -> model.costs().time(shard.span(), shard.kvCells(), shard.worker()))
+                .mapToDouble(time -> time.perToken(turn))
+                .sum();
+    }
+
+    private int minStages(ModelAllocation model) {
+        return model.spec().minStages() <= 1
+                ? 1
+                : Math.clamp(capable(model).all().size(), 1, model.spec().minStages());
+    }
+
+    private Candidates capable(ModelAllocation model) {
+        PlanModel spec = model.spec();
+        boolean ownList =
+                spec.footprint().profile().encoder()
+                        || spec.oldestRelease().atLeast(LlamaRelease.V0_9)
+                        || model.needsImages;
+        Predicate<WorkerAllocation> usable =
+                worker ->
+                        worker.canLoad(spec)
+                                && (!model.needsImages
+                                        || worker.spec().mayHave(Capability.IMAGE_ROWS));
+        return capable.computeIfAbsent(
+                List.of(ownList ? spec.id() : "", spec.oldestRelease(), model.needsImages),
+                _ -> new Candidates(workers.stream().filter(usable).toList()));
+    }
+}

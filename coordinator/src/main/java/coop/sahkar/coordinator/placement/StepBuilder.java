@@ -1,0 +1,423 @@
+package coop.sahkar.coordinator.placement;
+
+import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.placement.Move.Goal;
+import coop.sahkar.coordinator.placement.Move.State;
+import coop.sahkar.coordinator.routing.Coverage;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.Span;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.OptionalLong;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+
+/**
+ * Takes the next safe step towards a target. Nothing else changes an assignment. Pure.
+ *
+ * <p>A shard that serves stays until its model's primary chain does, or until a wanted shard needs
+ * its place. Such an exchange is one {@link Switch}, which happens whole or not at all. A switch
+ * that would stop a model is a reload: it takes in that model's whole chain, is downloaded first,
+ * and is the last resort. The target fits into memory, so a reload always does. A worker that does
+ * not report keeps its assignment as it is.
+ */
+final class StepBuilder {
+
+    /** A pool that is never idle still gets its better placement after this time. */
+    static final long MAX_WAIT_MILLIS = 60 * 60_000;
+
+    /** A stopped model's responses cannot move, so they get as long as requests wait for a load. */
+    static final long MAX_STOP_WAIT_MILLIS = 4 * 60 * 60_000;
+
+    /** A move for speed holds back new requests this long, and then waits for an idle moment. */
+    static final long SPEED_DRAIN_MILLIS = 60_000;
+
+    /** A shard with long cached chats stays in use this long, while an agent runs its tools. */
+    static final long IDLE_MILLIS = 5 * 60_000;
+
+    private final Target target;
+    private final PlanInput input;
+    private final Activity activity;
+    private final ActiveShards active;
+    private final Map<String, ModelProgress> models = new LinkedHashMap<>();
+    private final SortedMap<String, List<AssignedShard>> next = new TreeMap<>();
+    private final Set<Replica> prefetches = new LinkedHashSet<>();
+    private final Map<String, Move> moves = new TreeMap<>();
+    private final Set<String> draining = new TreeSet<>();
+
+    /** Wanted shards, and the outgoing ones whose place they need. */
+    private record Switch(List<Replica> added, List<Replica> removed) {}
+
+    StepBuilder(Target target, PlanInput input, Activity activity) {
+        this.target = target;
+        this.input = input;
+        this.activity = activity;
+        this.active = new ActiveShards(input);
+        for (PlanModel model : input.published()) {
+            models.put(model.id(), new ModelProgress(model, target.resident(model.id()), active));
+        }
+    }
+
+    Step build() {
+        active.workers().forEach(this::compare);
+        unloadModels();
+        // While one model drains, no other begins to load, so that it can still yield its turn.
+        List<ModelProgress> residents =
+                target.residents().keySet().stream()
+                        .map(this::model)
+                        .filter(model ->
+                                draining.isEmpty()
+                                        || !model.serving.isEmpty()
+                                        || !model.loading.isEmpty())
+                        .toList();
+        residents.forEach(this::addFittingStages);
+        residents.forEach(model -> handOver(model, model.missingPrimary(), true));
+        residents.forEach(this::reload);
+        residents.forEach(this::retire);
+        addSpares(residents);
+        input.current().assignments().keySet().forEach(this::keepForReturn);
+        prefetches.addAll(target.upcoming());
+        describeMoves();
+        next.values().removeIf(List::isEmpty);
+        next.values().forEach(shards -> shards.sort(WorkerAllocation.SHARD_ORDER));
+        SortedMap<String, List<HeldShard>> files = new TreeMap<>();
+        prefetches.forEach(one ->
+                files.computeIfAbsent(one.workerId(), _ -> new ArrayList<>()).add(one.file()));
+        return new Step(next, files, moves, draining);
+    }
+
+    /** Compares a worker with its target. An unwanted shard that does not serve goes at once. */
+    private void compare(PlanWorker worker) {
+        List<AssignedShard> assigned = active.assigned(worker.id());
+        List<AssignedShard> wanted =
+                active.isLeaving(worker.id()) ? List.of() : target.shardsOf(worker.id());
+        for (AssignedShard shard :
+                Stream.concat(wanted.stream(), assigned.stream()).distinct().toList()) {
+            Replica replica = new Replica(worker, shard);
+            ModelProgress model = model(shard.modelId());
+            boolean serves = model.serving.contains(replica);
+            if (wanted.contains(shard)) {
+                model.wanted.add(replica);
+                if (!serves) {
+                    (assigned.contains(shard) ? model.loading : model.missing).add(replica);
+                }
+            } else if (serves) {
+                model.outgoing.add(replica);
+            } else {
+                assigned.remove(shard);
+            }
+        }
+        next.put(worker.id(), assigned);
+    }
+
+    /** Unloads the models that get no memory, once the responses of all of them have ended. */
+    private void unloadModels() {
+        List<ModelProgress> unwanted =
+                models.values().stream().filter(model -> !isResident(model)).toList();
+        for (ModelProgress model : unwanted) {
+            long deadline = activity.waitingSince(model.model) + MAX_STOP_WAIT_MILLIS;
+            if (isRunning(model.serving) && waits(model, State.RESPONSES, deadline)) {
+                draining.add(model.model.id());
+            }
+        }
+        if (draining.isEmpty()) {
+            unwanted.forEach(model -> List.copyOf(model.outgoing).forEach(this::remove));
+        }
+    }
+
+    private void addFittingStages(ModelProgress model) {
+        model.missingPrimary().stream()
+                .filter(stage -> active.worker(stage).reporting())
+                .filter(stage -> switchFor(List.of(stage), true).removed().isEmpty())
+                .forEach(this::add);
+    }
+
+    /** Adds shards in the place of others that their models can do without. */
+    private void handOver(ModelProgress model, List<Replica> shards, boolean primary) {
+        if (!active.areReported(shards)) {
+            return;
+        }
+        Switch change = switchFor(shards, primary);
+        if (change.removed().isEmpty()) {
+            apply(change);
+            return;
+        }
+        Goal goal = primary ? model.goal() : Goal.SPARES;
+        boolean blocked = false;
+        boolean harms = false;
+        for (ModelProgress owner : owners(change)) {
+            boolean harmed = !owner.isUnharmedWithout(change.removed());
+            harms |= harmed && goal != Goal.SERVICE;
+            // A load that is under way may make the switch harmless.
+            boolean improves =
+                    harmed
+                            && !owner.loading.isEmpty()
+                            && (!primary || (owner == model && goal == Goal.LAYOUT));
+            blocked |=
+                    improves
+                            || !isResident(owner)
+                            || !owner.survivesWithout(change.removed())
+                            || (!primary && !owner.primaryServes());
+        }
+        List<Replica> pending = active.pending(shards);
+        // An unassigned shard still finishes its responses, so a longer context need not wait.
+        if (blocked
+                || (harms && !pending.isEmpty())
+                || (goal != Goal.CONTEXT && isInUse(model, goal, change.removed()))) {
+            prefetches.addAll(primary || !blocked ? pending : List.of());
+        } else {
+            apply(change);
+        }
+    }
+
+    /** Stops a model to load its primary chain, with the other models that this would stop. */
+    private void reload(ModelProgress model) {
+        Set<ModelProgress> stopped = new LinkedHashSet<>();
+        Set<Replica> shards = new LinkedHashSet<>(model.missingPrimary());
+        Switch change;
+        do {
+            change = switchFor(List.copyOf(shards), true);
+            List<Replica> removed = change.removed();
+            owners(change).stream()
+                    .filter(one -> !one.survivesWithout(removed))
+                    .forEach(stopped::add);
+        } while (shards.addAll(
+                stopped.stream().flatMap(m -> m.missingPrimary().stream()).toList()));
+        List<Replica> added = change.added();
+        if (stopped.isEmpty()
+                || !active.areReported(added)
+                || !owners(change).stream().allMatch(this::isResident)
+                || !active.pending(added).isEmpty()
+                || !stopped.stream().allMatch(one -> canReload(one, added))) {
+            return;
+        }
+        if (keepsCaches(model, model.goal(), change.removed())) {
+            return;
+        }
+        // Only a model that is losing a worker stops without waiting for its responses.
+        stopped.removeIf(one -> one.goal() == Goal.SERVICE);
+        long since = activity.waitingSince(model.model);
+        if (stopped.stream().anyMatch(one -> isRunning(one.serving))
+                && waits(model, State.RESPONSES, since + MAX_STOP_WAIT_MILLIS)) {
+            long waited = activity.nowMillis() - since;
+            boolean patient = waited >= SPEED_DRAIN_MILLIS && waited < MAX_WAIT_MILLIS;
+            stopped.removeIf(one -> patient && one.goal() == Goal.SPEED);
+            stopped.forEach(one -> draining.add(one.model.id()));
+        } else {
+            apply(change);
+        }
+    }
+
+    /** True if a model needs a reload, and its stages that fit beside the old ones have loaded. */
+    private boolean canReload(ModelProgress model, List<Replica> added) {
+        List<Replica> chain = model.resident.primary();
+        return !model.missingPrimary().isEmpty()
+                && active.areReported(chain)
+                && (model.goal() == Goal.LAYOUT
+                        ? model.loading.isEmpty()
+                        : Collections.disjoint(model.loading, chain))
+                && chain.stream()
+                        .map(stage -> active.readiness(stage, added))
+                        .allMatch(readiness -> active.mayStopFor(model.model, readiness, chain));
+    }
+
+    /** Removes the outgoing shards that are no longer needed. */
+    private void retire(ModelProgress model) {
+        boolean unplaceable =
+                model.resident.awaited() == PlanModel.Absence.NONE
+                        && !model.model.hasRoute(active.staying(model.wanted));
+        for (Replica shard : List.copyOf(model.outgoing)) {
+            List<Replica> removed = List.of(shard);
+            boolean unharmed = model.isUnharmedWithout(removed);
+            if (active.isLeaving(shard.workerId())
+                    ? unharmed || unplaceable
+                    : unharmed
+                            && active.areReported(removed)
+                            && (model.primaryServes() || !model.isPending())
+                            && !isInUse(model, model.goal(), removed)) {
+                remove(shard);
+            }
+        }
+    }
+
+    /** Spares take no place that a primary chain needs, and standbys do not delay its download. */
+    private void addSpares(List<ModelProgress> residents) {
+        Set<String> reserved = new TreeSet<>();
+        models.values()
+                .forEach(model ->
+                        model.missingPrimary().forEach(one -> reserved.add(one.workerId())));
+        for (ModelProgress model : residents) {
+            int cells = model.model.context(model.resident.primary());
+            for (Replica spare : List.copyOf(model.missing)) {
+                boolean standby =
+                        spare.shard().kvCells() < cells
+                                || model.loading.stream()
+                                        .anyMatch(one -> one.workerId().equals(spare.workerId()));
+                if (!reserved.contains(spare.workerId())
+                        && model.missingPrimary().isEmpty()
+                        && (!standby || model.primaryServes())) {
+                    handOver(model, List.of(spare), false);
+                }
+            }
+        }
+    }
+
+    /** An absent worker keeps the shards that others may turn out to be unable to obtain. */
+    private void keepForReturn(String workerId) {
+        for (AssignedShard shard :
+                active.isStaying(workerId) ? List.<AssignedShard>of() : active.assigned(workerId)) {
+            PlanModel model = model(shard.modelId()).model;
+            List<Span> served = active.serving(model).stream().map(Replica::span).toList();
+            boolean unserved =
+                    Coverage.missing(shard.span().end(), served).stream()
+                            .anyMatch(shard.span()::overlaps);
+            boolean lastCopy = !model.hasSource() && target.shortfalls().containsKey(model.id());
+            if (target.residents().containsKey(model.id())
+                    && !shardsOf(workerId).contains(shard)
+                    && (lastCopy || (unserved && !active.isLeaving(workerId)))) {
+                shardsOf(workerId).add(shard);
+            }
+        }
+    }
+
+    /** Chooses the outgoing shards that must make room: those that are missed least. */
+    private Switch switchFor(List<Replica> added, boolean primary) {
+        List<Replica> removed = new ArrayList<>();
+        Map<String, List<AssignedShard>> after = new TreeMap<>();
+        for (Replica replica : added) {
+            List<AssignedShard> shards =
+                    after.computeIfAbsent(replica.workerId(), id -> new ArrayList<>(shardsOf(id)));
+            List<Replica> outgoing = new ArrayList<>();
+            shards.forEach(shard -> outgoing.add(new Replica(active.worker(replica), shard)));
+            outgoing.removeIf(one -> !model(one.modelId()).outgoing.contains(one));
+            outgoing.sort(
+                    Comparator.comparing((Replica one) -> !one.file().equals(replica.file()))
+                            .thenComparing(
+                                    one -> !model(one.modelId()).survivesWithout(List.of(one)))
+                            .thenComparing(one -> !activity.of(one).equals(Activity.Use.NONE)));
+            while (!outgoing.isEmpty() && !active.fitsBeside(replica, shards, primary)) {
+                removed.add(outgoing.removeFirst());
+                shards.remove(removed.getLast().shard());
+            }
+            shards.add(replica.shard());
+        }
+        return new Switch(added, removed);
+    }
+
+    /** Makes a model wait if removing these shards would cost sessions their KV caches. */
+    private boolean isInUse(ModelProgress model, Goal goal, List<Replica> removed) {
+        long deadline = activity.waitingSince(model.model) + MAX_WAIT_MILLIS;
+        return model.outgoing.stream().noneMatch(shard -> active.isLeaving(shard.workerId()))
+                && (keepsCaches(model, goal, removed)
+                        || (goal != Goal.SERVICE
+                                && isRunning(removed)
+                                && waits(model, State.RESPONSES, deadline)));
+    }
+
+    /** Makes a model wait for long chats, unless its goal is worth more than their caches. */
+    private boolean keepsCaches(ModelProgress model, Goal goal, List<Replica> removed) {
+        long since = activity.waitingSince(model.model);
+        OptionalLong busyAt =
+                removed.stream()
+                        .filter(shard -> goal != Goal.SPEED || !model.outgoing.contains(shard))
+                        .map(activity::of)
+                        .filter(Activity.Use::longChat)
+                        .mapToLong(use -> Math.max(since, use.busyAtMillis()))
+                        .max();
+        if (busyAt.isEmpty() || goal == Goal.CONTEXT) {
+            return false;
+        }
+        // New boundaries would cost the stages that outlast an outage their caches too.
+        return goal == Goal.SERVICE
+                ? waits(model, State.ABSENT_WORKER, activity.absence(model.model).outageMillis())
+                : activity.nowMillis() - busyAt.getAsLong() < IDLE_MILLIS
+                        && waits(model, State.CACHED_CHATS, since + MAX_WAIT_MILLIS);
+    }
+
+    private boolean isRunning(List<Replica> shards) {
+        return shards.stream().anyMatch(shard -> activity.of(shard).running());
+    }
+
+    /** Records a wait, unless its deadline has passed. */
+    private boolean waits(ModelProgress model, State reason, long deadlineMillis) {
+        if (activity.nowMillis() < deadlineMillis) {
+            describe(model, reason, deadlineMillis);
+        }
+        return activity.nowMillis() < deadlineMillis;
+    }
+
+    /** Gives every model that is off its target a state, if it has no wait yet. */
+    private void describeMoves() {
+        prefetches.forEach(shard -> describe(model(shard.modelId()), State.DOWNLOADING, 0));
+        for (ModelProgress model : models.values()) {
+            if (model.resident.awaited() != PlanModel.Absence.NONE) {
+                describe(
+                        model,
+                        State.ABSENT_WORKER,
+                        activity.absence(model.model).of(model.resident.awaited()));
+            } else if (!model.loading.isEmpty()) {
+                boolean stored = model.loading.stream().allMatch(active::hasLayers);
+                describe(model, stored ? State.LOADING : State.DOWNLOADING, 0);
+            }
+        }
+        long deadline = moves.values().stream().mapToLong(Move::deadlineMillis).max().orElse(0);
+        for (ModelProgress model : models.values()) {
+            if (model.isPending() || !model.outgoing.isEmpty()) {
+                boolean reported =
+                        active.areReported(model.wanted) && active.areReported(model.outgoing);
+                describe(
+                        model,
+                        reported ? State.OTHER_MODEL : State.LOADING,
+                        reported ? deadline : 0);
+            }
+        }
+    }
+
+    private void describe(ModelProgress model, State state, long deadlineMillis) {
+        Goal goal = isResident(model) || model.serving.isEmpty() ? model.goal() : Goal.UNLOAD;
+        moves.putIfAbsent(model.model.id(), new Move(goal, state, deadlineMillis));
+    }
+
+    private void apply(Switch change) {
+        change.removed().forEach(this::remove);
+        change.added().forEach(this::add);
+    }
+
+    private void add(Replica replica) {
+        shardsOf(replica.workerId()).add(replica.shard());
+        prefetches.remove(replica);
+        model(replica.modelId()).missing.remove(replica);
+        model(replica.modelId()).loading.add(replica);
+    }
+
+    private void remove(Replica replica) {
+        shardsOf(replica.workerId()).remove(replica.shard());
+        model(replica.modelId()).serving.remove(replica);
+        model(replica.modelId()).outgoing.remove(replica);
+    }
+
+    private List<ModelProgress> owners(Switch change) {
+        return change.removed().stream().map(one -> model(one.modelId())).distinct().toList();
+    }
+
+    private boolean isResident(ModelProgress model) {
+        return target.residents().containsKey(model.model.id());
+    }
+
+    private ModelProgress model(String id) {
+        return Objects.requireNonNull(models.get(id));
+    }
+
+    private List<AssignedShard> shardsOf(String workerId) {
+        return next.computeIfAbsent(workerId, _ -> new ArrayList<>());
+    }
+}

@@ -1,0 +1,229 @@
+package coop.sahkar.coordinator.placement;
+
+import static coop.sahkar.coordinator.placement.ControlledPool.GB;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.cost.Turn;
+import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.placement.ControlledPool.Machine;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.ModelUsage;
+import coop.sahkar.testing.SeededTest;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/**
+ * Random histories of a pool. No proposal may be refused, no wait may be overdue or renewed, and
+ * once the events stop, every model must reach its target.
+ */
+class PlacementHistoryTest {
+
+    private static final int HISTORIES_PER_SEED = 100;
+    private static final int EVENTS = 10;
+    private static final int MAX_MACHINES = 6;
+
+    private enum Event {
+        JOIN,
+        CRASH,
+        LEAVE,
+        RETURN,
+        DISCONNECT,
+        RESTART,
+        BUSY,
+        IDLE,
+        TURNS,
+        STALL,
+        FAIL,
+        HOURS_END,
+        LEND_LESS,
+        PUBLISH,
+        REQUEST,
+        SOURCE
+    }
+
+    @SeededTest(fixed = 10, campaign = 1_000)
+    void everyStepIsSafeAndThePoolSettles(int seed) {
+        for (int i = 0; i < HISTORIES_PER_SEED; i++) {
+            run((long) seed * HISTORIES_PER_SEED + i);
+        }
+    }
+
+    static void run(long number) {
+        History history = new History(number);
+        try {
+            history.run();
+        } catch (AssertionError | RuntimeException e) {
+            String trace =
+                    history.pool.trace.stream()
+                            .map(Object::toString)
+                            .collect(Collectors.joining("\n"));
+            String text = "history %d: %s\n%s".formatted(number, e.getMessage(), trace);
+            throw new AssertionError(
+                    text.replaceAll("@\\w+|AssignedShard|modelId=|span=|kvCells=", ""), e);
+        }
+    }
+
+    private static final class History {
+        final ControlledPool pool = new ControlledPool();
+        final SplittableRandom random;
+        final Map<String, Long> waitingSince = new TreeMap<>();
+
+        History(long number) {
+            random = new SplittableRandom(number);
+        }
+
+        void run() {
+            int regions = 1 + random.nextInt(3);
+            pool.distances =
+                    (from, to) ->
+                            from.hashCode() % regions == to.hashCode() % regions ? 300 : 20_000;
+            publish();
+            IntStream.rangeClosed(0, random.nextInt(3)).forEach(_ -> join());
+            pool.settle();
+            for (int i = 0; i < EVENTS; i++) {
+                happen(pick(List.of(Event.values())), pick(pool.machines.values()));
+                for (int ticks = random.nextInt(4); ticks > 0; ticks--) {
+                    checkMoves(pool.tick(pick(List.of(2, 2, 30, 400))));
+                }
+            }
+            pool.trace.add("the events stop");
+            pool.inOutage.clear();
+            pool.machines.values().forEach(History::calm);
+            pool.settle();
+            for (ModelRecord model : pool.models.values()) {
+                if (model.pinned()) {
+                    assertThat(pool.context(model.id()) > 0)
+                            .as("%s is served, unless a shortfall says why not", model.id())
+                            .isNotEqualTo(pool.controller.shortfalls().containsKey(model.id()));
+                }
+            }
+        }
+
+        private static void calm(Machine machine) {
+            machine.cachedTokens = 0;
+            machine.sessions = 0;
+            machine.stalled = false;
+            machine.failing = false;
+            if (machine.state == State.LEAVING) {
+                machine.stop();
+            } else if (machine.state == State.DISCONNECTED) {
+                machine.state = State.CONNECTED;
+            }
+        }
+
+        private void checkMoves(boolean changed) {
+            Map<String, Move> moves = pool.controller.moves();
+            moves.forEach((id, move) -> {
+                switch (move.state()) {
+                    case DOWNLOADING, LOADING -> assertThat(move.deadlineMillis()).isZero();
+                    case ABSENT_WORKER ->
+                            assertThat(move.deadlineMillis() - pool.now)
+                                    .isBetween(1L, AbsenceGrace.MAX_MILLIS);
+                    case RESPONSES, CACHED_CHATS -> {
+                        long since = waitingSince.computeIfAbsent(id, _ -> pool.now);
+                        long max =
+                                move.state() == Move.State.RESPONSES
+                                        ? StepBuilder.MAX_STOP_WAIT_MILLIS
+                                        : StepBuilder.MAX_WAIT_MILLIS;
+                        assertThat(move.deadlineMillis()).isBetween(pool.now + 1, since + max);
+                    }
+                    case OTHER_MODEL ->
+                            assertThat(moves.values())
+                                    .as("%s waits for a move", id)
+                                    .anyMatch(other -> changed || other.state() != move.state());
+                }
+            });
+            waitingSince.keySet().retainAll(moves.keySet());
+        }
+
+        private void happen(Event event, Machine machine) {
+            String model = pick(pool.models.keySet());
+            pool.trace.add(List.of(event, machine.id, model));
+            switch (event) {
+                case JOIN -> join();
+                case CRASH -> {
+                    machine.stop();
+                    if (random.nextBoolean()) {
+                        pool.inOutage.add(model);
+                    }
+                }
+                case LEAVE -> machine.state = machine.isOnline() ? State.LEAVING : machine.state;
+                case RETURN -> pool.machines.values().forEach(one -> one.state = State.CONNECTED);
+                case DISCONNECT -> machine.state = State.DISCONNECTED;
+                case RESTART -> pool.restart();
+                case BUSY -> {
+                    machine.sessions = 1;
+                    machine.cachedTokens = pick(List.of(0, 8_000));
+                }
+                case IDLE -> machine.sessions = 0;
+                case TURNS -> machine.finish(20, new Turn(0, pick(List.of(50, 4_000)), 100));
+                case STALL -> machine.stalled = !machine.stalled;
+                case FAIL -> machine.failing = !machine.failing;
+                case HOURS_END -> machine.traits = machine.traits.withSchedule(true, 0);
+                case LEND_LESS ->
+                        machine.gpu =
+                                new GpuMemory(
+                                        machine.gpu.bytes() / 2, machine.gpu.bytesPerSecond());
+                case PUBLISH -> publish();
+                case REQUEST ->
+                        pool.models.put(
+                                model,
+                                pool.model(model)
+                                        .withPinned(false)
+                                        .withUsage(
+                                                ModelUsage.NONE.after(
+                                                        pool.now, ModelUsage.NO_KEEP_ALIVE, true)));
+                case SOURCE -> {
+                    if (!pool.withoutSource.remove(model)) {
+                        pool.withoutSource.add(model);
+                    }
+                }
+            }
+        }
+
+        private void join() {
+            if (pool.machines.size() == MAX_MACHINES) {
+                return;
+            }
+            Machine machine =
+                    pool.join(
+                            "w" + pool.machines.size(),
+                            random.nextDouble(2, 12),
+                            random.nextInt(20, 80));
+            if (random.nextInt(3) == 0) {
+                machine.gpu = new GpuMemory(random.nextLong(2, 12) * GB, 500 * GB);
+            }
+            machine.diskBytes = random.nextInt(3) == 0 ? random.nextLong(2 * GB, 12 * GB) : 0;
+            boolean oldRelease = random.nextInt(8) == 0;
+            machine.traits = oldRelease ? WorkerTraits.NONE : machine.traits;
+            pool.trace.add(
+                    List.of(
+                            machine.id,
+                            machine.record.memoryBytes(),
+                            machine.gpu,
+                            machine.diskBytes,
+                            oldRelease));
+        }
+
+        private void publish() {
+            int layers = random.nextInt(3, 9);
+            int stages = pick(List.of(0, 0, 2, 3));
+            pool.trace.add(
+                    List.of(
+                            pool.publish("m" + pool.models.size(), layers, stages),
+                            layers,
+                            stages));
+        }
+
+        private <T> T pick(Collection<T> some) {
+            return List.copyOf(some).get(random.nextInt(some.size()));
+        }
+    }
+}
