@@ -490,7 +490,7 @@ def measure(options, pool):
     return 0 if all(result.startswith("ok") for result in results) else 1
 
 
-def run_in_homes(options, count, measure):
+def run_in_homes(options, count, measure, round_trip_millis=ROUND_TRIP_MILLIS):
     """Returns measure(options, pool), run in a temporary folder and a network of its own."""
     if "AGENT_DAY_NAMESPACE" not in os.environ:
         os.environ["AGENT_DAY_NAMESPACE"] = "1"
@@ -500,7 +500,7 @@ def run_in_homes(options, count, measure):
         )
     with tempfile.TemporaryDirectory(prefix="agent-day-") as folder:
         isolate(folder)
-        network = homes.Homes(count, options.mbit, ROUND_TRIP_MILLIS)
+        network = homes.Homes(count, options.mbit, round_trip_millis)
         pool = Pool(options.sahkar, network, options.timeout_factor)
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         signal.signal(signal.SIGALRM, on_alarm)
