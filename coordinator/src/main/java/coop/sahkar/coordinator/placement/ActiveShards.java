@@ -141,12 +141,13 @@ final class ActiveShards {
         long gpuBytes = worker.gpus().bytes();
         return others.stream().noneMatch(other -> isSameFile(other, added.shard()))
                 && fitsMemory(worker, all)
-                && (worker.stores(added.file()) || fitsDisk(worker, all))
+                && (fitsDisk(worker, all)
+                        || all.stream().allMatch(s -> worker.stores(new Replica(worker, s).file())))
                 && (!primary || gpuBytes == 0 || memoryBytes(worker, all) <= gpuBytes);
     }
 
     /** True if the two differ at most in their KV caches, so that a worker loads only one. */
-    static boolean isSameFile(AssignedShard one, AssignedShard other) {
+    private static boolean isSameFile(AssignedShard one, AssignedShard other) {
         return one.withKvCells(other.kvCells()).equals(other);
     }
 

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.placement;
 import com.google.common.collect.Maps;
 import coop.sahkar.coordinator.cost.Pipeline;
 import coop.sahkar.coordinator.cost.Turn;
-import coop.sahkar.coordinator.placement.PrimaryChains.Mode;
 import coop.sahkar.coordinator.state.AssignedShard;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -51,7 +50,7 @@ final class Layout {
                 layout.model(limit.modelId)
                         .memoryLimits
                         .merge(limit.workerId, limit.bytes, Math::min));
-        layout.models().forEach(model -> layout.chains.place(model, Mode.KEEP));
+        layout.models().forEach(layout.chains::place);
         layout.models().stream()
                 .sorted(Comparator.comparingLong(model -> -model.spec().demand()))
                 .limit(MAX_TUNED_MODELS)
@@ -63,7 +62,8 @@ final class Layout {
     /** Places the primary chains that the models have after all downloads and waits. */
     static Layout foresee(PlanInput input) {
         Layout layout = new Layout(input.withoutDrafts());
-        layout.models().forEach(model -> layout.chains.place(model, Mode.FORESEE));
+        layout.models().forEach(model -> model.absence = PlanModel.Absence.NONE);
+        layout.models().forEach(layout.chains::place);
         return layout;
     }
 

@@ -100,10 +100,8 @@ final class ObservedSpeeds {
         long now = snapshot.nowMillis();
         Map<String, PlanModel> models = Maps.uniqueIndex(input.models(), PlanModel::id);
         samples.rowKeySet().retainAll(snapshot.presence().keySet());
-        samples.cellSet()
-                .removeIf(cell ->
-                        !models.containsKey(cell.getColumnKey())
-                                || now - cell.getValue().atMillis > FORGET_AFTER_MILLIS);
+        samples.cellSet().removeIf(cell -> !models.containsKey(cell.getColumnKey()));
+        samples.values().removeIf(own -> now - own.atMillis > FORGET_AFTER_MILLIS);
         for (PlanWorker worker : input.workers()) {
             WorkerPresence status = snapshot.presence().get(worker.id());
             List<ShardStatus> shards = status == null ? List.of() : status.shards();

@@ -37,16 +37,6 @@ final class PrimaryChains {
     /** The workers that can load a model, by what a model demands of them. */
     private final Map<List<Object>, Candidates> capable = new LinkedHashMap<>();
 
-    /** What a search is for. */
-    enum Mode {
-        /** A plan that also moves the model for speed. */
-        TUNE,
-        /** A plan that moves it only for its context or its stages. */
-        KEEP,
-        /** The chain that the model has in the end, after all downloads and waits. */
-        FORESEE
-    }
-
     PrimaryChains(PlanInput input, ActiveShards active, List<WorkerAllocation> workers) {
         this.input = input;
         this.workers = workers;
@@ -82,13 +72,14 @@ final class PrimaryChains {
                 });
     }
 
-    /** Replaces a model's primary chain by a better one, or gives it its first. */
-    void place(ModelAllocation model, Mode mode) {
-        model.absence = mode == Mode.FORESEE ? Absence.NONE : model.absence;
+    /**
+     * Gives a model its first primary chain, or one with the context or the stages that it lacks.
+     */
+    void place(ModelAllocation model) {
         if (model.primary().isEmpty()) {
-            placeFirst(model, mode);
+            placeFirst(model);
         } else {
-            improve(model, mode);
+            improve(model, false);
         }
         if (model.primary().isEmpty()
                 && model.isCovered()
@@ -109,18 +100,18 @@ final class PrimaryChains {
                 && model.primary().stream().allMatch(PlannedShard::isServing)
                 && model.absence == Absence.NONE
                 && referenceNanos(model) >= MIN_TUNED_NANOS) {
-            improve(model, Mode.TUNE);
+            improve(model, true);
         }
     }
 
     /** Uses a shard that has recently failed only if there is no other chain. */
-    private void placeFirst(ModelAllocation model, Mode mode) {
+    private void placeFirst(ModelAllocation model) {
         Chain chain = cover(model);
         if (chain == null && workers.stream().anyMatch(one -> !one.spec().failed().isEmpty())) {
             model.ignoresFailures = true;
             chain = cover(model);
         }
-        if (chain != null && (mode == Mode.FORESEE || change(model, chain).isAllowed(false))) {
+        if (chain != null && change(model, chain).isAllowed(false)) {
             adopt(model, chain);
         }
         Absence actual = model.absence;
@@ -191,14 +182,14 @@ final class PrimaryChains {
         return chain;
     }
 
-    private void improve(ModelAllocation model, Mode mode) {
+    private void improve(ModelAllocation model, boolean tune) {
         if (!model.shards().stream().allMatch(shard -> shard.worker().isReporting())) {
             return; // Its GPUs and its disk are unknown until it reports.
         }
         int context = Math.min(model.kvCells(), contextCells(model));
         boolean tooFewStages = model.primary().size() < minStages(model);
         boolean served = model.spec().hasRoute(active.serving(model.spec()));
-        boolean forSpeed = !served || mode == Mode.TUNE;
+        boolean forSpeed = !served || tune;
         if (context == contextCells(model) && !tooFewStages && !forSpeed) {
             return;
         }
@@ -224,7 +215,7 @@ final class PrimaryChains {
         StageCosts costs = costs(model, model.kvCells(), purpose);
         double gain = needed ? 0 : change.gainOver(costs.chain(stages(model.primary())), costs);
         boolean repays = gain > 0 && input.leaving().isEmpty() && change.isRepaidBy(gain, costs);
-        if ((needed || gain > 0) && (mode == Mode.FORESEE || change.isAllowed(repays))) {
+        if ((needed || gain > 0) && change.isAllowed(repays)) {
             model.movesForSpeed = served && repays;
             adopt(model, found);
         }

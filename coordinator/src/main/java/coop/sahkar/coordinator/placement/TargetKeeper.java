@@ -1,105 +1,139 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.EvictingQueue;
+import com.google.common.collect.Iterables;
 import coop.sahkar.coordinator.cost.Pipeline;
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.placement.PlanModel.Absence;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.stream.Stream;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Decides when the target is computed again: when its inputs change, a model begins to serve, or
  * the target is reached. Progress towards it changes nothing, so a half-finished move is not
- * undone.
+ * undone. While the pool stays the same, no earlier target returns, so placement cannot oscillate.
  */
 final class TargetKeeper {
 
     /** In a larger pool, other inputs change often enough to notice new latencies. */
     private static final int MAX_WATCHED_WORKERS = 16;
 
+    private static final int MAX_EARLIER_TARGETS = 64;
+
+    /** The hashes of the targets that were given up since the pool last changed. */
+    private final Queue<Integer> earlier = EvictingQueue.create(MAX_EARLIER_TARGETS);
+
     private Target target = Target.NONE;
     private Step step = Step.NONE;
     private @Nullable PlanInput lastInput;
     private LoadOrder lastOrder = LoadOrder.EMPTY;
-    private int lastLocalLinks;
+    private long lastLocalLinks;
     private long targetsMade;
 
-    /** Updates the target and the step. A follower follows the leader's placement. */
+    /** Updates the target and the step. A follower starts from each placement of the leader. */
     void update(PlanInput input, LoadOrder order, Activity activity, PlacementSnapshot snapshot) {
-        boolean changed = !input.equals(lastInput);
-        boolean stale =
+        PlanInput before = Objects.requireNonNullElse(lastInput, input);
+        boolean changed = !input.equals(before);
+        long links = isAtRest() ? localLinks(input, snapshot.distances()) : lastLocalLinks;
+        boolean poolChanged =
                 lastInput == null
+                        || links != lastLocalLinks
                         || !order.isEquivalent(lastOrder)
-                        || (changed && !(snapshot.isLeader() && isProgress(lastInput, input)));
+                        || (changed && !(snapshot.isLeader() && pool(before).equals(pool(input))));
+        boolean stale = poolChanged || (changed && !isProgress(before, input));
         boolean waits = step.moves().values().stream().anyMatch(move -> move.deadlineMillis() > 0);
-        if (!stale && (changed || waits || !isActive(input))) {
-            step = new StepBuilder(target, input, activity).build();
-        }
-        int localLinks = localLinks(input, snapshot.distances());
-        boolean atRest =
-                step.moves().values().stream()
-                        .allMatch(move -> move.state() == Move.State.OTHER_MODEL);
-        if (stale || ((changed || localLinks != lastLocalLinks) && atRest && isActive(input))) {
-            target =
-                    Target.of(
-                            input.withDistances(snapshot.distances()),
-                            order,
-                            atRest ? Target.NONE : target);
-            step = new StepBuilder(target, input, activity).build();
-            lastOrder = order;
-            lastLocalLinks = localLinks;
-            targetsMade++;
-        }
         lastInput = input;
+        lastLocalLinks = links;
+        if (poolChanged) {
+            earlier.clear();
+        } else if (!stale && (changed || waits || !isActive(input))) {
+            step = new StepBuilder(target, input, activity).build();
+            stale = isAtRest() && isActive(input);
+        }
+        if (stale) {
+            lastOrder = order;
+            replace(input.withDistances(snapshot.distances()), activity, poolChanged);
+        }
+    }
+
+    private void replace(PlanInput input, Activity activity, boolean poolChanged) {
+        Target next = Target.of(input, lastOrder, isAtRest() ? Target.NONE : target);
+        if (!poolChanged && !next.assignments().equals(target.assignments())) {
+            earlier.add(target.assignments().hashCode());
+            boolean returns = earlier.contains(next.assignments().hashCode());
+            next =
+                    returns && next.shortfalls().size() >= target.shortfalls().size()
+                            ? target
+                            : next;
+        }
+        target = next;
+        step = new StepBuilder(target, input, activity).build();
+        if (!step.moves().isEmpty() && isAtRest() && isActive(input)) {
+            // The moves block one another. Without their downloads, a reload is always possible.
+            List<PlanModel> models = new ArrayList<>(input.models());
+            List<String> served = served(input);
+            models.replaceAll(m -> served.contains(m.id()) ? m.withAbsence(Absence.BRIEF) : m);
+            earlier.add(target.assignments().hashCode());
+            target = Target.of(input.withModels(models), lastOrder, Target.NONE);
+            step = new StepBuilder(target, input, activity).build();
+        }
+        targetsMade++;
     }
 
     /** Counts the LAN links, which are measured only some seconds after a worker has joined. */
-    private static int localLinks(PlanInput input, Distances distances) {
+    private static long localLinks(PlanInput input, Distances distances) {
         List<String> ids =
                 input.workers().stream().limit(MAX_WATCHED_WORKERS).map(PlanWorker::id).toList();
-        return (int)
-                ids.stream()
-                        .flatMap(from -> ids.stream().map(to -> distances.micros(from, to)))
-                        .filter(micros -> micros < Pipeline.LOCAL_MICROS)
-                        .count();
+        return ids.stream()
+                .flatMap(from -> ids.stream().map(to -> distances.micros(from, to)))
+                .filter(micros -> micros < Pipeline.LOCAL_MICROS)
+                .count();
+    }
+
+    private boolean isAtRest() {
+        return step.moves().values().stream().allMatch(m -> m.state() == Move.State.OTHER_MODEL);
     }
 
     private boolean isActive(PlanInput input) {
         return step.assignments().equals(input.current().assignments());
     }
 
-    private boolean isProgress(PlanInput before, PlanInput after) {
-        return conditions(before).equals(conditions(after))
-                && served(before).containsAll(served(after));
-    }
-
-    private static List<String> served(PlanInput input) {
-        return input.models().stream()
-                .filter(new ActiveShards(input)::isServed)
-                .map(PlanModel::id)
-                .toList();
-    }
-
-    /** Returns what an input says besides the loaded shards and the files of the target. */
-    private List<Object> conditions(PlanInput input) {
-        List<Object> all =
-                new ArrayList<>(
-                        List.of(
-                                input.leaving().size(),
-                                input.kvPositions(),
-                                input.minKvPositions()));
+    /** Returns what an input says besides shards and files. */
+    private List<Object> pool(PlanInput input) {
+        List<Object> all = new ArrayList<>(List.of(input.kvPositions(), input.minKvPositions()));
         // A drift in use is not worth abandoning a new chain.
         boolean moving =
                 !step.prefetches().isEmpty()
                         || step.moves().values().stream()
                                 .anyMatch(m -> m.goal() == Move.Goal.SPEED);
         input.models().forEach(model -> all.add(moving ? model.unused() : model));
-        for (PlanWorker worker :
-                Stream.concat(input.workers().stream(), input.leaving().stream()).toList()) {
-            List<HeldShard> files = new ArrayList<>(worker.onDisk());
-            target.shardsOf(worker.id())
-                    .forEach(shard -> files.remove(new HeldShard(shard.modelId(), shard.span())));
-            all.add(worker.serving(List.of()).withOnDisk(files));
+        input.workers().forEach(worker -> all.add(worker.serving(List.of()).withOnDisk(List.of())));
+        input.leaving().forEach(worker -> all.add(worker.id()));
+        return all;
+    }
+
+    private boolean isProgress(PlanInput before, PlanInput after) {
+        return otherFiles(before).equals(otherFiles(after))
+                && served(before).containsAll(served(after));
+    }
+
+    private static List<String> served(PlanInput input) {
+        ActiveShards active = new ActiveShards(input);
+        return input.models().stream().filter(active::isServed).map(PlanModel::id).toList();
+    }
+
+    /** Returns each worker's files that the target does not name. */
+    private List<Set<HeldShard>> otherFiles(PlanInput input) {
+        List<Set<HeldShard>> all = new ArrayList<>();
+        for (PlanWorker worker : Iterables.concat(input.workers(), input.leaving())) {
+            Set<HeldShard> files = new LinkedHashSet<>(worker.onDisk());
+            target.shardsOf(worker.id()).forEach(s -> files.remove(new Replica(worker, s).file()));
+            all.add(files);
         }
         return all;
     }

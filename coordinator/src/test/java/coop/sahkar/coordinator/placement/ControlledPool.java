@@ -245,9 +245,9 @@ final class ControlledPool {
     boolean tick(int seconds) {
         machines.values().stream().filter(Machine::isOnline).forEach(Machine::advance);
         Placement before = placement;
-        now += seconds * 1000L - PlacementController.DEBOUNCE_MILLIS;
+        now += seconds * 1000L;
         decide();
-        now += PlacementController.DEBOUNCE_MILLIS;
+        now += PlacementController.MAX_DEBOUNCE_MILLIS;
         decide();
         return placement.generation() != before.generation();
     }

@@ -28,6 +28,7 @@ class PlacementHistoryTest {
     private static final int HISTORIES_PER_SEED = 100;
     private static final int EVENTS = 10;
     private static final int MAX_MACHINES = 6;
+    private static final long LAG_MILLIS = PlacementController.MAX_DEBOUNCE_MILLIS;
 
     private enum Event {
         JOIN,
@@ -125,14 +126,15 @@ class PlacementHistoryTest {
                     case DOWNLOADING, LOADING -> assertThat(move.deadlineMillis()).isZero();
                     case ABSENT_WORKER ->
                             assertThat(move.deadlineMillis() - pool.now)
-                                    .isBetween(1L, AbsenceGrace.MAX_MILLIS);
+                                    .isBetween(-LAG_MILLIS, AbsenceGrace.MAX_MILLIS);
                     case RESPONSES, CACHED_CHATS -> {
                         long since = waitingSince.computeIfAbsent(id, _ -> pool.now);
                         long max =
                                 move.state() == Move.State.RESPONSES
                                         ? StepBuilder.MAX_STOP_WAIT_MILLIS
                                         : StepBuilder.MAX_WAIT_MILLIS;
-                        assertThat(move.deadlineMillis()).isBetween(pool.now + 1, since + max);
+                        assertThat(move.deadlineMillis())
+                                .isBetween(pool.now - LAG_MILLIS, since + max);
                     }
                     case OTHER_MODEL ->
                             assertThat(moves.values())

@@ -70,7 +70,7 @@ class WaitsTest {
         assertThat(wait.state()).isEqualTo(Move.State.ABSENT_WORKER);
         assertThat(wait.deadlineMillis() - pool.now)
                 .as("3 GB at 200 Mbit/s")
-                .isBetween(119_000L, 122_000L);
+                .isBetween(118_000L, 122_000L);
 
         while (pool.now < wait.deadlineMillis()) {
             assertThat(pool.move(model)).isEqualTo(wait);
