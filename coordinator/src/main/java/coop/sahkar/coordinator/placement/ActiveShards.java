@@ -151,7 +151,7 @@ final class ActiveShards {
         return one.withKvCells(other.kvCells()).equals(other);
     }
 
-    private boolean fitsDisk(PlanWorker worker, List<AssignedShard> shards) {
+    boolean fitsDisk(PlanWorker worker, List<AssignedShard> shards) {
         return worker.diskHolds(
                 shards.stream()
                         .map(shard -> shard.withKvCells(0))

@@ -79,6 +79,7 @@ final class StepBuilder {
                                         || !model.serving.isEmpty()
                                         || !model.loading.isEmpty())
                         .toList();
+        residents.forEach(this::releaseIfUnplaceable);
         residents.forEach(this::addFittingStages);
         residents.forEach(model -> handOver(model, model.missingPrimary(), true));
         residents.forEach(this::reload);
@@ -86,6 +87,9 @@ final class StepBuilder {
         addSpares(residents);
         input.current().assignments().keySet().forEach(this::keepForReturn);
         prefetches.addAll(target.upcoming());
+        List.copyOf(prefetches).reversed().stream()
+                .filter(this::overfillsDisk)
+                .forEachOrdered(prefetches::remove);
         describeMoves();
         next.values().removeIf(List::isEmpty);
         next.values().forEach(shards -> shards.sort(WorkerAllocation.SHARD_ORDER));
@@ -125,12 +129,24 @@ final class StepBuilder {
                 models.values().stream().filter(model -> !isResident(model)).toList();
         for (ModelProgress model : unwanted) {
             long deadline = activity.waitingSince(model.model) + MAX_STOP_WAIT_MILLIS;
-            if (isRunning(model.serving) && waits(model, State.RESPONSES, deadline)) {
+            if (isRunning(model.serving)
+                    && model.model.hasRoute(model.serving)
+                    && waits(model, State.RESPONSES, deadline)) {
                 draining.add(model.model.id());
             }
         }
         if (draining.isEmpty()) {
             unwanted.forEach(model -> List.copyOf(model.outgoing).forEach(this::remove));
+        }
+    }
+
+    /** A leaving worker does not wait for a replacement that cannot exist. */
+    private void releaseIfUnplaceable(ModelProgress model) {
+        if (model.resident.awaited() == PlanModel.Absence.NONE
+                && !model.model.hasRoute(model.wanted)) {
+            List.copyOf(model.outgoing).stream()
+                    .filter(shard -> active.isLeaving(shard.workerId()))
+                    .forEach(this::remove);
         }
     }
 
@@ -166,7 +182,7 @@ final class StepBuilder {
                     improves
                             || !isResident(owner)
                             || !owner.survivesWithout(change.removed())
-                            || (!primary && !owner.primaryServes());
+                            || (!primary && !owner.serving.containsAll(owner.resident.primary()));
         }
         List<Replica> pending = active.pending(shards);
         // An unassigned shard still finishes its responses, so a longer context need not wait.
@@ -232,14 +248,11 @@ final class StepBuilder {
 
     /** Removes the outgoing shards that are no longer needed. */
     private void retire(ModelProgress model) {
-        boolean unplaceable =
-                model.resident.awaited() == PlanModel.Absence.NONE
-                        && !model.model.hasRoute(active.staying(model.wanted));
         for (Replica shard : List.copyOf(model.outgoing)) {
             List<Replica> removed = List.of(shard);
             boolean unharmed = model.isUnharmedWithout(removed);
             if (active.isLeaving(shard.workerId())
-                    ? unharmed || unplaceable
+                    ? unharmed
                     : unharmed
                             && active.areReported(removed)
                             && (model.primaryServes() || !model.isPending())
@@ -287,6 +300,18 @@ final class StepBuilder {
                 shardsOf(workerId).add(shard);
             }
         }
+    }
+
+    /** True if a prefetch would evict a file that is assigned, or that waits for its switch. */
+    private boolean overfillsDisk(Replica prefetch) {
+        PlanWorker worker = active.worker(prefetch);
+        List<AssignedShard> files = new ArrayList<>(shardsOf(worker.id()));
+        Stream<Replica> waiting =
+                models.values().stream().flatMap(m -> m.missingPrimary().stream());
+        Stream.concat(prefetches.stream(), waiting.filter(one -> worker.stores(one.file())))
+                .filter(one -> one.workerId().equals(worker.id()))
+                .forEach(one -> files.add(one.shard()));
+        return !active.fitsDisk(worker, files);
     }
 
     /** Chooses the outgoing shards that must make room: those that are missed least. */

@@ -76,8 +76,8 @@ final class TargetKeeper {
         if (!step.moves().isEmpty() && isAtRest() && isActive(input)) {
             // The moves block one another. Without their downloads, a reload is always possible.
             List<PlanModel> models = new ArrayList<>(input.models());
-            List<String> served = served(input);
-            models.replaceAll(m -> served.contains(m.id()) ? m.withAbsence(Absence.BRIEF) : m);
+            ActiveShards active = new ActiveShards(input);
+            models.replaceAll(m -> active.needsRepair(m) ? m : m.withAbsence(Absence.BRIEF));
             earlier.add(target.assignments().hashCode());
             target = Target.of(input.withModels(models), lastOrder, Target.NONE);
             step = new StepBuilder(target, input, activity).build();

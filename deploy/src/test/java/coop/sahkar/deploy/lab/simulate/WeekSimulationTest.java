@@ -7,7 +7,6 @@ import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.DoubleSummaryStatistics;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -35,12 +34,12 @@ class WeekSimulationTest {
         }
     }
 
-    /** Seed 2 has two models that do not fit at once. Seed 6 alone misses the download target. */
+    /** Seed 2 has two models that do not fit at once. */
     @Test
     @SystemStage
     void largeModelsAreServedThroughRebootsWithFewDownloads() {
         boolean campaign = Boolean.getBoolean("sahkar.campaign");
-        DoubleSummaryStatistics downloads = new DoubleSummaryStatistics();
+
         for (long seed = campaign ? 1 : 2; seed <= (campaign ? 8 : 2); seed++) {
             WeekReport week =
                     WeekSimulation.run(
@@ -48,9 +47,8 @@ class WeekSimulationTest {
             assertThat(week.waitSeconds()).as(week.text()).hasSizeGreaterThan(1_000);
             assertThat(week.answeredShare()).as(week.text()).isGreaterThanOrEqualTo(0.999);
             assertThat(week.shrunkContexts()).as(week.text()).isZero();
-            downloads.accept(week.dailyDownloadShare());
+            assertThat(week.dailyDownloadShare()).as(week.text()).isLessThan(0.05);
         }
-        assertThat(downloads.getAverage()).isLessThan(0.05);
     }
 
     @Test
