@@ -166,16 +166,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.log = log;
         this.gateways = new GatewayAddresses(id, options.advertised(), log);
         this.relay = RelayComponents.of(id, gateways, log, liveness, random, unixMillis, time);
-        SavedWaits waits = new SavedWaits(directory.waits());
-        this.placement =
-                new PlacementLoop(
-                        log,
-                        liveness,
-                        relay.monitor(),
-                        latencies,
-                        waits.read(),
-                        waits::write,
-                        time);
+        this.placement = createPlacementLoop(latencies);
 
         this.tickets = new TicketVerifier(log, unixMillis);
         this.sealer = signer;
@@ -271,6 +262,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 placement::shortfall,
                 signer,
                 clock::latestUnixMillis);
+    }
+
+    private PlacementLoop createPlacementLoop(LatencyTable latencies) {
+        SavedWaits waits = new SavedWaits(directory.waits());
+        return new PlacementLoop(
+                log, liveness, relay.monitor(), latencies, waits.read(), waits::write, time);
     }
 
     private PoolStatusView createStatusView(LatencyTable latencies) {

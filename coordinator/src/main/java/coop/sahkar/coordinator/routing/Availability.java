@@ -50,13 +50,8 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                 return stalledReplacement(name, readiness, problem.get());
             }
         }
-        if (plan.isDraining(model.id()) && plan.isMoving(model.id())) {
-            MarkedText why = MarkedText.format("%s reloads once its responses have ended.", name);
-            return new Availability(
-                    ModelState.MODEL_STATE_LOADING, 0, new Readiness(false, 0, List.of(), why));
-        }
         if (plan.isDraining(model.id())) {
-            return waiting(name, List.of());
+            return plan.isMoving(model.id()) ? reloading(name) : waiting(name, List.of());
         }
         if (readiness.ready()) {
             return new Availability(ModelState.MODEL_STATE_READY, 100, readiness);
@@ -112,6 +107,12 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                 .anyMatch(shard ->
                         shard.modelId().equals(model.id())
                                 && shard.bytesDone() < shard.bytesTotal());
+    }
+
+    private static Availability reloading(String name) {
+        MarkedText why = MarkedText.format("%s reloads once its responses have ended.", name);
+        return new Availability(
+                ModelState.MODEL_STATE_LOADING, 0, new Readiness(false, 0, List.of(), why));
     }
 
     private static Availability waiting(String name, List<Span> missing) {
