@@ -297,10 +297,7 @@ export const TEXTS = {
     "waiting until its long chats have been idle for five minutes",
     "लंबी चैट के पाँच मिनट रुकने का इंतज़ार है",
   ],
-  move_absent_worker: [
-    "waiting for an absent machine to return",
-    "अनुपस्थित मशीन के लौटने का इंतज़ार है",
-  ],
+  move_absent_worker: ["waiting for an absent machine to return", "अनुपस्थित मशीन के लौटने का इंतज़ार है"],
   move_other_model: [
     "waiting for memory that another model uses",
     "दूसरे मॉडल की मेमोरी खाली होने का इंतज़ार है",
