@@ -30,6 +30,8 @@ CONTEXT = 8192
 LAYER_MILLIS = "2 0.1"
 AGENT_TOKENS, CHAT_TOKENS, RESPONSE_TOKENS = 4000, 30, 100
 ROUNDS = 3
+# The first chats open links and use shards for the first time.
+CHAT_ROUNDS = 9
 WORK_SECONDS = 60
 LAN_MBIT, LAN_ROUND_TRIP_MILLIS, HOME_ROUND_TRIP_MILLIS = 1000, 0.3, 30
 
@@ -64,14 +66,14 @@ class SecondGpu:
         log(f"{prompt_tokens} tokens on workers {turn.route}: {seconds(turn):.2f} s")
         return turn
 
-    def median_seconds(self, prompt_tokens):
-        turns = [self.turn(prompt_tokens) for _ in range(ROUNDS)]
+    def median_seconds(self, prompt_tokens, rounds):
+        turns = [self.turn(prompt_tokens) for _ in range(rounds)]
         return statistics.median(map(seconds, turns))
 
     def measure(self):
         """Returns the seconds of a short chat and of an agent's turn, and the latter's stages."""
-        chat = self.median_seconds(CHAT_TOKENS)
-        agent = self.median_seconds(AGENT_TOKENS)
+        chat = self.median_seconds(CHAT_TOKENS, CHAT_ROUNDS)
+        agent = self.median_seconds(AGENT_TOKENS, ROUNDS)
         last = self.client.turns[-1]
         fit = json.loads(self.pool.command("models", "fit", "main", "--json"))[0]
         token = (last.ended - last.first_token_time()) / (RESPONSE_TOKENS - 1)

@@ -26,6 +26,9 @@ final class ReplicaPlanner {
      */
     private static final double MIN_CAPACITY_RATIO = 2;
 
+    /** The span that loses a replica must stay this far ahead, or the replica would move back. */
+    private static final double MIN_REMAINING_RATIO = 1.1;
+
     /** One move per plan is allowed for this many workers. */
     private static final int WORKERS_PER_MOVE = 50;
 
@@ -298,7 +301,7 @@ final class ReplicaPlanner {
         ModelAllocation model = shard.model();
         capacities.beforeRemove(shard);
         model.remove(shard);
-        SpanCapacities.Entry bottleneck = bottleneckFor(shard.worker(), remainingCapacity);
+        SpanCapacities.Entry bottleneck = bottleneckFor(shard.worker(), remainingCapacity / MIN_REMAINING_RATIO);
         boolean worthMoving =
                 bottleneck != null
                         && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity();

@@ -137,13 +137,13 @@ public final class PoolRouteSelector implements RouteSelector {
         long now = liveness.clockMillis();
         LinkCosts measured = new MeasuredLinkCosts(latencies, now);
         LinkCosts linkCosts = affinity.linkCosts(measured, losses.withPenalties(measured, now));
-        int blocks = needs.model().manifest().blockCount();
+        int blocks = needs.model().manifest().blockCount(); boolean mustSplit = needs.model().minStages() > 1;
         Function<List<StageOffer>, Optional<Router.Route>> search =
                 candidates ->
                         needs.route(
                                 candidates,
                                 terms.positions(),
-                                usable -> Router.route(blocks, usable, terms, linkCosts));
+                                usable -> Router.route(blocks, usable, terms, linkCosts).map(route -> mustSplit ? route : Router.orOneWorker(route, usable, terms)));
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, needs.holders());
         List<StageOffer> proven =
                 staying.stream()

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
+import org.junit.jupiter.api.Test;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -23,7 +25,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 class OptimumTest {
     private static final long MB = 1_000_000;
     private static final int KV = 256;
-    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? 300 : 20;
+    private static final int CAMPAIGN_SEEDS = 300;
+private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? CAMPAIGN_SEEDS : 20;
     private static final int MAX_STEPS = 8;
 
     private static final double MIN_SHARE = 0.9;
@@ -48,6 +51,17 @@ class OptimumTest {
     @ValueSource(ints = {139, 154, 181, 225})
     void theFirstModelLeavesRoomForTheSecondAtTheLeastCost(int seed) {
         assertNearlyOptimal(seed, 2, 2, 3);
+    }
+
+    @Test
+    void aReplicaDoesNotSwapBetweenTwoModelsThatShareAnotherWorker() {
+        for (int seed = 0; seed < CAMPAIGN_SEEDS; seed++) {
+            Random random = new Random(seed * 31L + 3);
+            PlanInput before = pool(random, 2, 3, 3);
+            PlanInput after = without(before, Plan.next(before), random.nextInt(3));
+
+            assertThatNoException().isThrownBy(() -> converge(after, new long[1]));
+        }
     }
 
     private static void assertNearlyOptimal(int seed, int models, int workers, int units) {

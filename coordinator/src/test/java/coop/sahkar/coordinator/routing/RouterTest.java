@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import java.util.TreeSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.cost.StageTime;
@@ -278,5 +279,21 @@ class RouterTest {
                                 Router.route(4, offers, terms, (_, _) -> linkMicros)
                                         .map(Router.Route::stages)))
                 .isEqualTo(expected);
+    }
+
+
+    @ParameterizedTest
+    @CsvSource({"50, 1", "4000, 2"})
+    void aShortChatStaysOnAWorkerThatHoldsBothHalves(int promptTokens, int workers) {
+        StageTime half = new StageTime(15e6, 0, 15e6, 0.8e6, 0, 512);
+        List<StageOffer> offers = new ArrayList<>();
+        for (String id : List.of("a", "b")) {
+            offers.add(new StageOffer(id, id + ":1", new Span(0, 2), half, 64, 64, 0, 0));
+            offers.add(new StageOffer(id, id + ":1", new Span(2, 4), half, 64, 64, 0, 0));
+        }
+        RouteCriteria terms = RouteCriteria.capacityOnly(1).withPrompt(promptTokens, 4096).withMultiStage(new TreeSet<>(List.of("a", "b")));
+        Router.Route split = Router.route(4, offers, terms, (_, _) -> 300).orElseThrow();
+
+        assertThat(Router.orOneWorker(split, offers, terms).stages().stream().map(StageOffer::workerId).distinct()).hasSize(workers);
     }
 }
