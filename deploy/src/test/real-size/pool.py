@@ -46,6 +46,7 @@ class Pool:
         self.node_options = ["--timeout-factor", timeout_factor]
         self.processes, self.workers = [], {}
         self.tls = self.token = None
+        self.url = URL  # where turns are sent
 
     def start(self):
         """Starts the coordinator, and installs the donors' copy from it."""
@@ -233,7 +234,7 @@ class Turn(threading.Thread):
         }
         headers = {"content-type": "application/json", "authorization": "Bearer " + key}
         self.request = urllib.request.Request(
-            URL + "/v1/chat/completions", json.dumps(body).encode(), headers
+            pool.url + "/v1/chat/completions", json.dumps(body).encode(), headers
         )
         self.tls, self.text, self.token_times, self.error = pool.tls, "", [], None
         self.prompt_tokens = self.cached_tokens = self.completion_tokens = 0

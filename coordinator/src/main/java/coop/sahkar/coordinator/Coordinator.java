@@ -536,6 +536,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     @Override
+    public Optional<IndexReplicas> indexReplicas() {
+        return Optional.of(
+                new IndexReplicas(directory.prefixIndex(), gateways::peers, limits.passes()));
+    }
+
+    @Override
     public Optional<AdoptedModels> adoptedModels() {
         return Optional.of(adoptedModels);
     }

@@ -17,8 +17,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * A coordinator's data directory, locked by one process at a time. It contains {@code identity}
  * (the owner), {@code log/} (the replicated log), {@code record/} (the public record's sealed
- * segments), {@code ticket-key} (the ticket signing key), {@code waits} ({@link SavedWaits}) and
- * {@code surroundings} (the last known Raft address and membership).
+ * segments), {@code ticket-key} (the ticket signing key), {@code waits} ({@link SavedWaits}),
+ * {@code prefix-index} (where chats are cached) and {@code surroundings} (the last known Raft
+ * address and membership).
  */
 final class DataDirectory implements AutoCloseable {
     private static final String LOCK_FILE = "lock";
@@ -144,6 +145,10 @@ final class DataDirectory implements AutoCloseable {
 
     Path waits() {
         return path.resolve("waits");
+    }
+
+    Path prefixIndex() {
+        return path.resolve("prefix-index");
     }
 
     Path ticketKey() {

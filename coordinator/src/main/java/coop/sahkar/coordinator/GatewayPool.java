@@ -4,6 +4,7 @@ import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.control.CoordinatorPasses;
 import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.RepairTracker;
@@ -28,12 +29,14 @@ import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
 import io.grpc.BindableService;
 import java.net.InetSocketAddress;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -205,5 +208,17 @@ public interface GatewayPool {
     /** Returns an error with the machines' names, and with what is known about why they failed. */
     default Problem explain(Problem problem) {
         return problem;
+    }
+
+    /**
+     * Where the gateway keeps copies of its prefix cache index.
+     *
+     * @param peers supplies the other coordinators' addresses
+     */
+    record IndexReplicas(Path file, Supplier<List<String>> peers, CoordinatorPasses passes) {}
+
+    /** Empty if this pool has no disk state. */
+    default Optional<IndexReplicas> indexReplicas() {
+        return Optional.empty();
     }
 }

@@ -6,10 +6,7 @@ import java.security.SecureRandom;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/**
- * A random HMAC key known only to this process. It is never persisted, so everything authenticated
- * with it becomes invalid at a restart. Thread-safe.
- */
+/** A secret HMAC key. Thread-safe. */
 public final class HmacSecret {
     private static final String ALGORITHM = "HmacSHA256";
     private static final int KEY_BYTES = 32;

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * pass is an expiry time signed with the ticket key, whose public key is in the replicated state.
  * It is valid for a minute, so that one signature covers many calls. Thread-safe.
  */
-final class CoordinatorPasses {
+public final class CoordinatorPasses {
     private static final String ALGORITHM = "Ed25519";
     private static final String DOMAIN_SEPARATOR = "sahkar-coordinator-pass";
 
@@ -38,7 +38,7 @@ final class CoordinatorPasses {
     }
 
     /** Returns this coordinator's pass, renewing it after half of its lifetime. */
-    synchronized CoordinatorPass current() {
+    public synchronized CoordinatorPass current() {
         long now = unixMillis.getAsLong();
         CoordinatorPass pass = cached;
         if (pass == null || pass.getUntilMillis() - now < TTL_MILLIS / 2) {
@@ -55,7 +55,7 @@ final class CoordinatorPasses {
     }
 
     /** Returns whether a pass is current and was signed by a coordinator of this pool. */
-    boolean isValid(CoordinatorPass pass) {
+    public boolean isValid(CoordinatorPass pass) {
         long remainingMillis = pass.getUntilMillis() - unixMillis.getAsLong();
         if (remainingMillis < -MAX_CLOCK_SKEW_MILLIS
                 || remainingMillis > TTL_MILLIS + MAX_CLOCK_SKEW_MILLIS) {

@@ -27,6 +27,7 @@ public final class LimitsManager implements AutoCloseable {
     private final DailyUsageWriter dailyUsageLoop;
     private final LeaderLimitsClient leaderClient;
     private final LimitsService service;
+    private final CoordinatorPasses passes;
 
     /**
      * Creates the components.
@@ -45,10 +46,14 @@ public final class LimitsManager implements AutoCloseable {
         this.log = log;
         this.unixMillis = unixMillis;
         this.local = new LocalAccountLimiter(log, time::monotonicMillis, unixMillis);
-        CoordinatorPasses passes = new CoordinatorPasses(log, signer, unixMillis);
+        this.passes = new CoordinatorPasses(log, signer, unixMillis);
         this.dailyUsageLoop = new DailyUsageWriter(log, local, time);
         this.leaderClient = new LeaderLimitsClient(transport, gateways, passes, time);
         this.service = new LimitsService(log, local, passes);
+    }
+
+    public CoordinatorPasses passes() {
+        return passes;
     }
 
     /** Starts persisting the daily usage counters. */

@@ -429,8 +429,12 @@ public final class LeaseTable {
         return all;
     }
 
+    synchronized boolean isAwaitPeriod(long leaseMillis, long nowMillis) {
+        return nowMillis - awaitStartMillis < leaseMillis;
+    }
+
     private WorkerPresence unseenPresence(String id, long leaseMillis, long nowMillis) {
-        State state = nowMillis - awaitStartMillis < leaseMillis ? State.AWAITED : State.GONE;
+        State state = isAwaitPeriod(leaseMillis, nowMillis) ? State.AWAITED : State.GONE;
         return new WorkerPresence(
                 id,
                 state,

@@ -68,6 +68,20 @@ public final class Liveness {
                 clockMillis.getAsLong());
     }
 
+    /** True if this coordinator has just started, and the worker cannot be routed to yet. */
+    public boolean isReconnecting(String workerId) {
+        WorkerPresence worker = of(workerId);
+        boolean usable =
+                worker.generation() > 0
+                        && (worker.reach() == WorkerPresence.Reach.DIRECT
+                                || worker.reach() == WorkerPresence.Reach.RELAYED);
+        return worker.state() == WorkerPresence.State.AWAITED
+                || (worker.isReporting()
+                        && !usable
+                        && leases.isAwaitPeriod(
+                                pool.state().policy().leaseMillis(), clockMillis()));
+    }
+
     /** Returns the registered workers that are absent and were heard within this time. */
     public List<Absence> absences(long maxMillis) {
         return leases.absences(pool.state().policy().leaseMillis(), clockMillis()).stream()

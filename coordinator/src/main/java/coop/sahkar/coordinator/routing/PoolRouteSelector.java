@@ -25,6 +25,9 @@ import java.util.stream.Stream;
 
 /** Selects routes from the replicated state and worker reports, and signs tickets for them. */
 public final class PoolRouteSelector implements RouteSelector {
+    /** A chat of this length waits for its workers after a restart, and takes no spare. */
+    private static final int MIN_AWAITED_TOKENS = 1024;
+
     private final PoolView pool;
     private final Liveness liveness;
     private final LatencyTable latencies;
@@ -80,6 +83,18 @@ public final class PoolRouteSelector implements RouteSelector {
         if (request.positions() > limit) {
             return new RouteResult.NoRoute(
                     tooLong(model, request.positions(), "at most %d are allowed".formatted(limit)));
+        }
+        if (request.prefer().stream()
+                .anyMatch(stage ->
+                        stage.cachedTokens() >= MIN_AWAITED_TOKENS
+                                && !request.avoid().contains(stage.workerId())
+                                && liveness.isReconnecting(stage.workerId()))) {
+            return new RouteResult.NoRoute(
+                    new Problem(
+                            Problem.Kind.OVERLOADED,
+                            "The workers that have cached this chat are reconnecting; try again in a moment.",
+                            "",
+                            RETRY_MILLIS));
         }
         return select(state, model, request, limit);
     }
@@ -137,13 +152,20 @@ public final class PoolRouteSelector implements RouteSelector {
         long now = liveness.clockMillis();
         LinkCosts measured = new MeasuredLinkCosts(latencies, now);
         LinkCosts linkCosts = affinity.linkCosts(measured, losses.withPenalties(measured, now));
-        int blocks = needs.model().manifest().blockCount(); boolean mustSplit = needs.model().minStages() > 1;
+        int blocks = needs.model().manifest().blockCount();
+        boolean mustSplit = needs.model().minStages() > 1;
         Function<List<StageOffer>, Optional<Router.Route>> search =
                 candidates ->
                         needs.route(
                                 candidates,
                                 terms.positions(),
-                                usable -> Router.route(blocks, usable, terms, linkCosts).map(route -> mustSplit ? route : Router.orOneWorker(route, usable, terms)));
+                                usable ->
+                                        Router.route(blocks, usable, terms, linkCosts)
+                                                .map(route ->
+                                                        mustSplit
+                                                                ? route
+                                                                : Router.orOneWorker(
+                                                                        route, usable, terms)));
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, needs.holders());
         List<StageOffer> proven =
                 staying.stream()

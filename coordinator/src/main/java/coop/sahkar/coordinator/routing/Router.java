@@ -12,7 +12,8 @@ import java.util.TreeMap;
  * Finds the chain of shards that covers a model exactly once with the shortest round trip per
  * token: the stage costs, the links between stages, and the link from the tail back to the head.
  * Among the best chains of all heads, the time for the prompt counts too. A worker serves several
- * stages only if all workers of the route support that, and there is no other chain, this one has the session cached, or it {@linkplain #orOneWorker needs no network}. Pure.
+ * stages only if all workers of the route support that, and there is no other chain, this one has
+ * the session cached, or it {@linkplain #orOneWorker needs no network}. Pure.
  *
  * <p>This is a shortest path over (worker, layer). Only the cheapest few replicas of each span are
  * considered, so that the work does not grow quadratically with the number of replicas.
@@ -67,13 +68,15 @@ public final class Router {
     static Route orOneWorker(Route route, List<StageOffer> offers, RouteCriteria terms) {
         String head = route.stages().getFirst().endpoint();
         if (!terms.prefer().isEmpty()
-                || route.stages().stream().allMatch(stage -> MeasuredLinkCosts.isSameMachine(head, stage.endpoint()))) {
+                || route.stages().stream()
+                        .allMatch(
+                                stage -> MeasuredLinkCosts.isSameMachine(head, stage.endpoint()))) {
             return route;
         }
         int blockCount = route.stages().getLast().span().end();
         return route.stages().stream()
                 .map(StageOffer::workerId)
-                .filter(terms.multiStageWorkers()::contains)
+                .filter(id -> terms.multiStageWorkers().contains(id))
                 .map(id -> offers.stream().filter(offer -> offer.workerId().equals(id)).toList())
                 .flatMap(own -> best(blockCount, own, terms, (_, _) -> 0, true).stream())
                 .min(Comparator.comparingLong(Route::micros))

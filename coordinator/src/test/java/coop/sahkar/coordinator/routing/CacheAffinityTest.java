@@ -77,6 +77,14 @@ class CacheAffinityTest {
     }
 
     @Test
+    void afterARestartOnlyAShortChatTakesASpareBeforeItsWorkerIsReachable() {
+        leases.setProbedReach("tail", requireNonNull(attachments.get("tail")), Reach.TESTING);
+
+        assertThat(nextTurn(AGENT)).contains("reconnecting");
+        assertThat(nextTurn(SHORT)).isEqualTo("head spare");
+    }
+
+    @Test
     void leavingTheHeadCostsTheRowsOfEveryStage() {
         report("head", shard(FRONT, Phase.SERVING, TOKEN_MICROS, 16, 0, 0));
         report("gpu", shard(FRONT, Phase.SERVING, 1_000, 0, 0, 0));
@@ -278,6 +286,9 @@ class CacheAffinityTest {
     }
 
     private String workers(RouteResult result) {
+        if (result instanceof RouteResult.NoRoute none) {
+            return none.problem().message();
+        }
         Ticket ticket = ((RouteResult.Found) result).route().ticket().ticket();
         leases.onReleased(ticket);
         return ticket.stages().stream().map(RouteStage::workerId).collect(Collectors.joining(" "));

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
+import com.google.common.collect.Iterables;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
@@ -65,6 +66,7 @@ import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
+import io.grpc.BindableService;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.netty.channel.ChannelOption;
 import java.io.IOException;
@@ -282,7 +284,7 @@ public final class Gateway implements AutoCloseable {
                 builder,
                 pool,
                 new GrpcAccessInterceptor(requesters, metrics::recordRefusedPeer),
-                certificates,
+                Iterables.concat(certificates.services(), runner.services()),
                 new GenerationService(runner, metrics, rateLimiter, images, dispatcher));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
@@ -531,13 +533,13 @@ public final class Gateway implements AutoCloseable {
             ServerBuilder builder,
             GatewayPool pool,
             GrpcAccessInterceptor access,
-            PublicCertificates certificates,
+            Iterable<BindableService> forPeers,
             GenerationService generation) {
         GrpcService grpc =
                 GrpcService.builder()
                         .intercept(access)
                         .addServices(pool.services())
-                        .addServices(certificates.services())
+                        .addServices(forPeers)
                         .addService(generation)
                         .addService(generation.restricted())
                         .addService(new AccountsGrpcService(pool.accessControl(), pool::status))

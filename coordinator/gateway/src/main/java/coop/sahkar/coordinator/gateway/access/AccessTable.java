@@ -38,6 +38,7 @@ import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;
+import coop.sahkar.proto.v1.PrefixIndexGrpc;
 import coop.sahkar.proto.v1.PublicCertificateGrpc;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.proto.v1.PublishersGrpc;
@@ -364,6 +365,8 @@ public final class AccessTable {
                             .grpc(ClusterGrpc.getGetSegmentMethod()),
                     row("Share rate limits", COORDINATOR_NODE)
                             .grpc(LimitsGrpc.getTakeMethod(), LimitsGrpc.getSettleMethod()),
+                    row("Share the prefix cache index", COORDINATOR_NODE)
+                            .grpc(PrefixIndexGrpc.getShareMethod()),
                     row("Share the public certificate", COORDINATOR_NODE)
                             .grpc(
                                     PublicCertificateGrpc.getGetMethod(),

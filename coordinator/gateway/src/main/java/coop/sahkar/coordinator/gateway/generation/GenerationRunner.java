@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex;
 import coop.sahkar.coordinator.gateway.prefix.PrefixHasher;
+import coop.sahkar.coordinator.gateway.prefix.PrefixIndexReplicator;
 import coop.sahkar.coordinator.gateway.prefix.PrefixReuse;
 import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
 import coop.sahkar.coordinator.limits.Workload;
@@ -24,9 +25,12 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
+import io.grpc.BindableService;
 import io.grpc.Deadline;
 import java.security.SecureRandom;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -50,9 +54,9 @@ public final class GenerationRunner implements AutoCloseable {
     private final AdmissionController admission;
     private final StandbyHeads standbys = new StandbyHeads(this);
     private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
-    private final PrefixCacheIndex conversations =
-            new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS);
-    private final HmacSecret chatKey = HmacSecret.generate(new SecureRandom());
+    private final PrefixCacheIndex conversations;
+    private final Optional<PrefixIndexReplicator> replicator;
+
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
     private final CountDownLatch drained = new CountDownLatch(1);
     private final PageVisibility visitors;
@@ -78,6 +82,18 @@ public final class GenerationRunner implements AutoCloseable {
         this.heads = new HeadChannels(pool.transport(), time);
         this.concurrency = new ConcurrencyLimiter(pool, timer);
         this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
+        this.conversations =
+                new PrefixCacheIndex(GatewayLimits.MAX_CACHED_CHATS, time.unixMillis());
+        this.replicator =
+                pool.indexReplicas()
+                        .map(replicas ->
+                                new PrefixIndexReplicator(
+                                        conversations, replicas, pool.transport(), time));
+    }
+
+    /** The gRPC services that other coordinators call. */
+    public List<BindableService> services() {
+        return List.copyOf(replicator.stream().toList());
     }
 
     /**
@@ -179,8 +195,8 @@ public final class GenerationRunner implements AutoCloseable {
         return PrefixReuse.of(
                 conversations,
                 caller.cacheOwner(),
-                PrefixHasher.of(chatKey, caller.cacheOwner(), request),
-                SharedPrefix.of(chatKey, caller, request),
+                PrefixHasher.of(conversations.key(), caller.cacheOwner(), request),
+                SharedPrefix.of(conversations.key(), caller, request),
                 pool.sessionCacheMillis(),
                 time.monotonicMillis());
     }
@@ -191,8 +207,8 @@ public final class GenerationRunner implements AutoCloseable {
         return isCacheable(request)
                 ? PrefixReuse.cachedShare(
                         conversations,
-                        PrefixHasher.of(chatKey, caller.cacheOwner(), request),
-                        SharedPrefix.of(chatKey, caller, request),
+                        PrefixHasher.of(conversations.key(), caller.cacheOwner(), request),
+                        SharedPrefix.of(conversations.key(), caller, request),
                         time.monotonicMillis())
                 : 0;
     }
@@ -263,6 +279,7 @@ public final class GenerationRunner implements AutoCloseable {
                             "The coordinator stopped during the generation; send the request again."));
         }
         heads.close();
+        replicator.ifPresent(PrefixIndexReplicator::close);
         timer.shutdownNow();
     }
 

@@ -1,20 +1,28 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
+import com.google.common.collect.ComparisonChain;
+import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.PrefixIndexEntry;
+import coop.sahkar.proto.v1.PrefixIndexUpdate;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.security.SecureRandom;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.SequencedMap;
-import java.util.SequencedSet;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
@@ -25,8 +33,10 @@ import org.jspecify.annotations.Nullable;
  * state: losing it only costs recomputing a prefix.
  *
  * <p>It stores keyed hashes (see {@link PrefixHasher} and {@link SharedPrefix}) and never text. A
- * chat is removed when its next turn starts, so that two requests never run in one session. A false
- * match is harmless, because the head compares tokens and recomputes what differs. Thread-safe.
+ * chat is removed when its next turn starts, so that two requests never run in one session. For the
+ * same reason, a session that another coordinator has served is only copied, never continued. A
+ * false match is harmless, because the head compares tokens and recomputes what differs.
+ * Thread-safe.
  */
 public final class PrefixCacheIndex {
     /** An entry of this age is worth half as much as a new one, as in the workers' caches. */
@@ -35,7 +45,17 @@ public final class PrefixCacheIndex {
     /** Workers may cache a scope for longer than this index remembers its sessions. */
     private static final int SCOPES_PER_ENTRY = 4;
 
+    /** A restored session may have used this many epochs since it was saved. */
+    private static final int UNSAVED_EPOCHS = 1024;
+
+    private static final int KEY_BYTES = 32;
+
     private final int maxEntries;
+    private ByteString key;
+    private long keyCreatedMillis;
+
+    /** Counts the changes. */
+    private long version = 1;
 
     /** The idle sessions, by the hash that their next turn looks up. */
     private final Map<ByteBuffer, Entry> chats = new LinkedHashMap<>();
@@ -49,8 +69,11 @@ public final class PrefixCacheIndex {
      */
     private final SequencedMap<String, Set<String>> workersByScope = new LinkedHashMap<>();
 
-    /** The scopes whose caches may hold a faulty worker's results, oldest first. */
-    private final SequencedSet<String> discardedScopes = new LinkedHashSet<>();
+    /**
+     * The scopes whose caches may hold a faulty worker's results, oldest first, with the version
+     * that added each.
+     */
+    private final SequencedMap<String, Long> discardedScopes = new LinkedHashMap<>();
 
     /**
      * A session cached on workers.
@@ -66,18 +89,66 @@ public final class PrefixCacheIndex {
             return PreferredStage.fromRoute(
                     route, (int) ((long) tokens * commonBytes / Math.max(1, bytes)));
         }
+
+        PrefixIndexEntry.Builder toWire() {
+            PrefixIndexEntry.Builder wire = request.toWire().setBytes(bytes).setTokens(tokens);
+            wire.getRouteBuilder()
+                    .setSessionHigh(route.session().high())
+                    .setSessionLow(route.session().low())
+                    .setEpoch(epoch)
+                    .setModelId(route.modelId())
+                    .setBlockCount(route.blockCount())
+                    .setAccount(route.account())
+                    .addAllStages(route.stages().stream().map(Wire::toWire).toList());
+            return wire;
+        }
+
+        static CachedSession fromWire(PrefixIndexEntry wire) {
+            var route = wire.getRoute();
+            Ticket expired =
+                    new Ticket(
+                            new SessionId(route.getSessionHigh(), route.getSessionLow()),
+                            route.getEpoch(),
+                            route.getModelId(),
+                            route.getBlockCount(),
+                            route.getStagesList().stream().map(Wire::fromWire).toList(),
+                            route.getAccount(),
+                            1,
+                            0,
+                            0);
+            return new CachedSession(
+                    expired,
+                    route.getEpoch() + UNSAVED_EPOCHS,
+                    SharedPrefix.fromWire(wire),
+                    wire.getBytes(),
+                    wire.getTokens());
+        }
     }
 
-    /** A session that a request has claimed, and the hash under which it was registered. */
-    record Claim(ByteBuffer hash, CachedSession cached) {}
+    /**
+     * A chat's previous turn, and the hash under which it was registered.
+     *
+     * @param own whether this coordinator has served it, and so may continue it
+     */
+    record Claim(ByteBuffer hash, CachedSession cached, boolean own) {}
 
-    private record Entry(CachedSession cached, String owner, long usedAtMillis, int ttlMillis) {
+    /** The changes up to a version. */
+    record Changes(PrefixIndexUpdate update, long version) {}
+
+    private record Entry(
+            CachedSession cached,
+            String owner,
+            long usedAtMillis,
+            int ttlMillis,
+            boolean own,
+            long version) {
         boolean isExpired(long nowMillis) {
             return nowMillis - usedAtMillis >= ttlMillis;
         }
 
         double value(long nowMillis) {
-            return (1.0 + cached.tokens()) / (HALF_VALUE_MILLIS + nowMillis - usedAtMillis);
+            return (1.0 + cached.tokens())
+                    / (HALF_VALUE_MILLIS + Math.max(0, nowMillis - usedAtMillis));
         }
     }
 
@@ -86,8 +157,110 @@ public final class PrefixCacheIndex {
      *
      * @param maxEntries the number of chats to remember; short and old ones are evicted first
      */
-    public PrefixCacheIndex(int maxEntries) {
+    public PrefixCacheIndex(int maxEntries, long unixMillis) {
         this.maxEntries = maxEntries;
+        byte[] random = new byte[KEY_BYTES];
+        new SecureRandom().nextBytes(random);
+        this.key = ByteString.copyFrom(random);
+        this.keyCreatedMillis = unixMillis;
+    }
+
+    /** The key of the hashes. */
+    public synchronized HmacSecret key() {
+        return new HmacSecret(key.toByteArray());
+    }
+
+    synchronized long version() {
+        return version;
+    }
+
+    /** Returns the oldest changes after a version, and the key. */
+    synchronized Changes changesSince(long since, int maxChanges, Time time) {
+        long nowMillis = time.monotonicMillis();
+        long offset = time.unixMillis() - nowMillis;
+        evictExpired(nowMillis);
+        PrefixIndexUpdate.Builder update =
+                PrefixIndexUpdate.newBuilder().setKey(key).setKeyCreatedMillis(keyCreatedMillis);
+        NavigableMap<Long, Runnable> changes = new TreeMap<>();
+        discardedScopes.forEach(
+                (scope, added) -> changes.put(added, () -> update.addDiscardedScopes(scope)));
+        sharedPrefixes
+                .values()
+                .forEach(entry ->
+                        changes.put(
+                                entry.version(), () -> update.addEntries(toWire(entry, offset))));
+        chats.forEach((hash, entry) ->
+                changes.put(
+                        entry.version(),
+                        () ->
+                                update.addEntries(
+                                        toWire(entry, offset)
+                                                .setChatHash(
+                                                        ByteString.copyFrom(hash.duplicate())))));
+        long last =
+                changes.tailMap(since, false).keySet().stream()
+                        .skip(maxChanges - 1L)
+                        .findFirst()
+                        .orElse(version);
+        changes.subMap(since, false, last, true).values().forEach(Runnable::run);
+        return new Changes(update.build(), last);
+    }
+
+    private PrefixIndexEntry.Builder toWire(Entry entry, long unixOffsetMillis) {
+        return entry.cached()
+                .toWire()
+                .setUsedAtMillis(entry.usedAtMillis() + unixOffsetMillis)
+                .setTtlMillis(entry.ttlMillis())
+                .setOwn(entry.own())
+                .addAllScopeWorkers(
+                        workersByScope.getOrDefault(entry.cached().route().account(), Set.of()));
+    }
+
+    /**
+     * Applies changes that this coordinator has saved, or that another one has sent.
+     *
+     * @return false if their key is newer, so that their sender must adopt this one's
+     * @throws IllegalArgumentException if they are malformed
+     */
+    synchronized boolean apply(PrefixIndexUpdate update, boolean saved, Time time) {
+        if (update.getKey().size() != KEY_BYTES) {
+            throw new IllegalArgumentException("the prefix index has no valid key");
+        }
+        int order =
+                ComparisonChain.start()
+                        .compare(update.getKeyCreatedMillis(), keyCreatedMillis)
+                        .compare(
+                                update.getKey(),
+                                key,
+                                ByteString.unsignedLexicographicalComparator())
+                        .result();
+        if (saved || order < 0) {
+            key = update.getKey();
+            keyCreatedMillis = update.getKeyCreatedMillis();
+            version++;
+        }
+        update.getDiscardedScopesList().forEach(this::discard);
+        for (PrefixIndexEntry wire : update.getEntriesList()) {
+            CachedSession cached = CachedSession.fromWire(wire);
+            SessionId session = cached.route().session();
+            long ageMillis = Math.max(0, time.unixMillis() - wire.getUsedAtMillis());
+            Entry entry =
+                    new Entry(
+                            cached,
+                            "",
+                            time.monotonicMillis() - ageMillis,
+                            wire.getTtlMillis(),
+                            saved && wire.getOwn(),
+                            ++version);
+            scopeWorkers(cached.route().account()).addAll(wire.getScopeWorkersList());
+            if (wire.getChatHash().isEmpty()) {
+                put(sharedPrefixes, session, entry);
+            } else {
+                chats.values().removeIf(turn -> turn.cached().route().session().equals(session));
+                put(chats, wire.getChatHash().asReadOnlyByteBuffer(), entry);
+            }
+        }
+        return key.equals(update.getKey());
     }
 
     /**
@@ -99,16 +272,16 @@ public final class PrefixCacheIndex {
         for (ByteBuffer hash : hasher.prefixHashes()) {
             Entry entry = chats.get(hash);
             if (entry != null && entry.cached().request().hasSameSettings(request)) {
-                return new Claim(hash, entry.cached());
+                return new Claim(hash, entry.cached(), entry.own());
             }
         }
         return null;
     }
 
-    /** Removes and returns the result of {@link #find}. */
+    /** Returns the result of {@link #find}, and removes it if it can be continued. */
     synchronized @Nullable Claim take(PrefixHasher hasher, SharedPrefix request, long nowMillis) {
         Claim claim = find(hasher, request, nowMillis);
-        if (claim != null) {
+        if (claim != null && claim.own()) {
             chats.remove(claim.hash());
         }
         return claim;
@@ -117,7 +290,7 @@ public final class PrefixCacheIndex {
     /** Records that a request with this prefix hash can continue a cached session. */
     synchronized void put(
             ByteBuffer hash, CachedSession cached, String owner, long nowMillis, int ttlMillis) {
-        put(chats, hash, new Entry(cached, owner, nowMillis, ttlMillis));
+        put(chats, hash, new Entry(cached, owner, nowMillis, ttlMillis, true, ++version));
     }
 
     /** Returns the number of an account's cached chats. */
@@ -127,20 +300,24 @@ public final class PrefixCacheIndex {
 
     /** Records that a session runs, or is cached, so that others can copy its prefix. */
     synchronized void putSharedPrefix(CachedSession cached, long nowMillis, int ttlMillis) {
-        Set<String> workers =
-                Objects.requireNonNullElseGet(
-                        workersByScope.remove(cached.route().account()), TreeSet::new);
+        Set<String> workers = scopeWorkers(cached.route().account());
         cached.route().stages().forEach(stage -> workers.add(stage.workerId()));
-        workersByScope.put(cached.route().account(), workers);
-        if (workersByScope.size() > SCOPES_PER_ENTRY * maxEntries) {
-            workersByScope.pollFirstEntry();
-        }
         if (cached.request().isShareable()) {
             put(
                     sharedPrefixes,
                     cached.route().session(),
-                    new Entry(cached, "", nowMillis, ttlMillis));
+                    new Entry(cached, "", nowMillis, ttlMillis, true, ++version));
         }
+    }
+
+    private Set<String> scopeWorkers(String scope) {
+        Set<String> workers =
+                Objects.requireNonNullElseGet(workersByScope.remove(scope), TreeSet::new);
+        workersByScope.put(scope, workers);
+        if (workersByScope.size() > SCOPES_PER_ENTRY * maxEntries) {
+            workersByScope.pollFirstEntry();
+        }
+        return workers;
     }
 
     /** Returns the latest of the sessions that share the longest prefix with a request, or null. */
@@ -159,7 +336,7 @@ public final class PrefixCacheIndex {
     }
 
     private <K> void put(Map<K, Entry> map, K key, Entry entry) {
-        if (discardedScopes.contains(entry.cached().route().account())) {
+        if (discardedScopes.containsKey(entry.cached().route().account())) {
             return;
         }
         long nowMillis = entry.usedAtMillis();
@@ -179,22 +356,26 @@ public final class PrefixCacheIndex {
      */
     public synchronized void discardCachesOf(String workerId) {
         workersByScope.forEach((scope, workers) -> {
-            if (workers.contains(workerId)
-                    && discardedScopes.add(scope)
-                    && discardedScopes.size() > SCOPES_PER_ENTRY * maxEntries) {
-                discardedScopes.removeFirst();
+            if (workers.contains(workerId)) {
+                discard(scope);
             }
         });
+    }
+
+    private void discard(String scope) {
+        discardedScopes.computeIfAbsent(scope, _ -> ++version);
+        if (discardedScopes.size() > SCOPES_PER_ENTRY * maxEntries) {
+            discardedScopes.pollFirstEntry();
+        }
         for (Map<?, Entry> entries : List.of(chats, sharedPrefixes)) {
-            entries.values()
-                    .removeIf(entry -> discardedScopes.contains(entry.cached().route().account()));
+            entries.values().removeIf(entry -> entry.cached().route().account().equals(scope));
         }
     }
 
     /** Returns a scope, or its successor if it was discarded. */
     synchronized String usableScope(String scope) {
         String usable = scope;
-        while (discardedScopes.contains(usable)) {
+        while (discardedScopes.containsKey(usable)) {
             usable = UUID.nameUUIDFromBytes(usable.getBytes(StandardCharsets.UTF_8)).toString();
         }
         return usable;

@@ -9,9 +9,9 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Hashes a request and its output into a chain by which a later continuation is recognized. The
- * account and model come first, and each hash covers everything before it. The hashes use a
- * per-process key, so they neither reveal the text nor let anyone test a guess. Output is hashed as
- * it streams. Confined to one thread.
+ * account and model come first, and each hash covers everything before it. The hashes use a key
+ * that only coordinators have, so they do not reveal the text, and only those can test a guess.
+ * Output is hashed as it streams. Confined to one thread.
  */
 public sealed interface PrefixHasher permits ChatPrefixHasher, PromptPrefixHasher {
     /**

@@ -98,11 +98,11 @@ public final class PrefixReuse {
         if (previousTurn != null) {
             CachedSession cached = previousTurn.cached();
             Ticket route = cached.route();
-            return request.withCacheScope(route.account())
-                    .resuming(
-                            route.session(),
-                            cached.epoch(),
-                            PreferredStage.fromRoute(route, cached.tokens()));
+            List<PreferredStage> holders = PreferredStage.fromRoute(route, cached.tokens());
+            RouteQuery scoped = request.withCacheScope(route.account());
+            return previousTurn.own()
+                    ? scoped.resuming(route.session(), cached.epoch(), holders)
+                    : scoped.withSharedPrefix(holders);
         }
         if (source == null) {
             return request.withCacheScope(index.usableScope(sharedPrefix.cacheScope()));
@@ -152,7 +152,7 @@ public final class PrefixReuse {
         }
         if (route != null) {
             register(requestHash, cachedAlong(route, unseenEpochs), nowMillis);
-        } else if (previousTurn != null) {
+        } else if (previousTurn != null && previousTurn.own()) {
             register(previousTurn.hash(), previousTurn.cached(), nowMillis);
         }
     }

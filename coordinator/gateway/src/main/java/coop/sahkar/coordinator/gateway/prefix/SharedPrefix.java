@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
+import com.google.common.primitives.Longs;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.HmacSecret;
@@ -8,6 +9,7 @@ import coop.sahkar.proto.v1.ChatCall;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ChatTool;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.PrefixIndexEntry;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HexFormat;
@@ -85,6 +87,23 @@ public final class SharedPrefix {
      */
     String cacheScope() {
         return cacheScope;
+    }
+
+    /** Returns the fingerprint of a session that was saved, or that another coordinator served. */
+    static SharedPrefix fromWire(PrefixIndexEntry entry) {
+        return new SharedPrefix(
+                entry.getRoute().getAccount(),
+                Longs.toArray(entry.getToolHashesList()),
+                Longs.toArray(entry.getTextHashesList()),
+                entry.getSettingsHash(),
+                entry.getBytes());
+    }
+
+    PrefixIndexEntry.Builder toWire() {
+        return PrefixIndexEntry.newBuilder()
+                .addAllToolHashes(Longs.asList(toolHashes))
+                .addAllTextHashes(Longs.asList(textHashes))
+                .setSettingsHash(settingsHash);
     }
 
     /** The size of the request's tools and text. */

@@ -33,9 +33,9 @@ class PrefixReuseTest {
     private static final SharedPrefix UNSHARED =
             SharedPrefix.of(KEY, SharedPrefixTest.caller("192.0.2.7", false), prompt(""));
 
-    private final PrefixCacheIndex index = new PrefixCacheIndex(2);
+    private final PrefixCacheIndex index = new PrefixCacheIndex(2, 0);
 
-    private static GenerateRequest chat(String... messages) {
+    static GenerateRequest chat(String... messages) {
         Chat.Builder chat = Chat.newBuilder();
         for (int i = 0; i < messages.length; i++) {
             chat.addMessages(

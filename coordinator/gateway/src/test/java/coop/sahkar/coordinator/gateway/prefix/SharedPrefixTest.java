@@ -36,7 +36,7 @@ class SharedPrefixTest {
     private static final String LONG = "x".repeat(SharedPrefix.LONG_BYTES);
     private static final String DOCUMENT = "x".repeat(40_000);
 
-    private final PrefixCacheIndex conversations = new PrefixCacheIndex(4);
+    private final PrefixCacheIndex conversations = new PrefixCacheIndex(4, 0);
     private int sessions;
 
     static Caller caller(String account, boolean keyed) {
