@@ -198,7 +198,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                         time);
         this.adoptedModels = new AdoptedModels(log, time);
         this.models = createModelsService(unixMillis);
-        this.withdrawals = new WithdrawalLoop(log, liveness, unixMillis, time);
+        this.withdrawals =
+                new WithdrawalLoop(log, liveness, unixMillis, workerControl::setRemoved, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.publicRecord = new RecordService(log, signer);
         this.cluster = createClusterService(leases);

@@ -274,6 +274,7 @@ public final class PoolStatusView {
                                 .setOpenHours(donor.openHours())
                                 .setUnloadIdleSeconds(donor.unloadIdleSeconds()))
                 .setPaused(donor.paused())
+                .putAllStoredBytes(donor.storedBytes())
                 .setDropsLargePackets(donor.dropsLargePackets())
                 .setResumesAtMillis(donor.resumesAtMillis());
         WorkerPresence live = presence.get(worker.id());

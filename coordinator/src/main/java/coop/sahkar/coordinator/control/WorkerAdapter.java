@@ -18,6 +18,7 @@ import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerReport;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** Validates workers' messages and converts them to and from the coordinator's types. */
@@ -258,5 +259,16 @@ final class WorkerAdapter {
             case DRAINING -> ShardState.SHARD_STATE_DRAINING;
             case FAILED -> ShardState.SHARD_STATE_FAILED;
         };
+    }
+
+    static Map<String, Long> storedBytes(WorkerReport report) {
+        Map<String, Long> stored = report.getStoredBytesMap();
+        if (stored.size() > Limits.MAX_HELD_SHARDS
+                || stored.values().stream().anyMatch(bytes -> bytes < 0)) {
+            throw new IllegalArgumentException(
+                    "a worker reported too many files, or an invalid size");
+        }
+        stored.keySet().forEach(coop.sahkar.model.store.piece.ShardKey::requireModelId);
+        return stored;
     }
 }

@@ -33,6 +33,7 @@ import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
@@ -306,6 +307,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
         leases().setPrefetches(workerId, lease, WorkerAdapter.prefetches(report));
         leases().setGpuMemory(workerId, lease, WorkerAdapter.gpuMemory(report));
+        Map<String, Long> stored = WorkerAdapter.storedBytes(report);
         DonorTerms terms = report.getTerms();
         if (terms.getOpenHours().size() > PoolCapacity.WEEK_HOURS / Byte.SIZE) {
             throw new IllegalArgumentException("a worker reported more hours than a week has");
@@ -315,7 +317,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                         lease,
                         old ->
                                 old.withTerms(terms.getOpenHours(), terms.getUnloadIdleSeconds())
-                                        .withLine(report.getDropsLargePackets()));
+                                        .withLine(report.getDropsLargePackets())
+                                        .withStored(stored));
         leases().setTraits(
                         workerId,
                         lease,

@@ -44,6 +44,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
@@ -100,6 +101,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             new AtomicReference<>(AddressScope.MACHINE);
 
     private volatile @Nullable Function<String, Command> revocation;
+    private volatile Set<String> removedModels = Set.of();
     private long round;
     private long roundStartMillis;
 
@@ -438,6 +440,21 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         }
     }
 
+    /** Sets the ids of the models whose files workers delete. */
+    public void setRemoved(Set<String> modelIds) {
+        if (!modelIds.equals(removedModels)) {
+            removedModels = modelIds;
+            requestSend();
+        }
+    }
+
+    private List<String> removedFrom(String workerId, PoolState state) {
+        return liveness.leases().donor(workerId).storedBytes().keySet().stream()
+                .filter(id -> removedModels.contains(id) && !state.models().containsKey(id))
+                .sorted()
+                .toList();
+    }
+
     private void sendAll() {
         sendPending.set(false);
         List<WorkerConnection> connections = connections();
@@ -468,6 +485,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             Assignment assignment =
                     assignments.of(id, sources::hasCopy).toBuilder()
                             .putAllRepublishedAtMillis(republished)
+                            .addAllRemovedModels(removedFrom(id, state))
                             .build();
             WorkerPresence worker = presence.get(id);
             boolean leaving = worker != null && worker.state() == State.LEAVING;

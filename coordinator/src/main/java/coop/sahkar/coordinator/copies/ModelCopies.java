@@ -10,6 +10,7 @@ import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.model.store.publish.OriginalFiles;
 import coop.sahkar.model.store.publish.PublishOptions;
 import coop.sahkar.model.store.publish.ServedCopy;
 import coop.sahkar.model.store.publish.StoredCopy;
@@ -37,8 +38,9 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Keeps a copy of each published file on a coordinator, and offers it to workers like a publisher
- * that never exits. A file in a {@code --publish-from} folder is served in place. Copies are made
- * one at a time on one thread, from a publisher, another coordinator or the workers.
+ * that never exits. A file in a {@code --publish-from} folder is served in place, and so are {@link
+ * OriginalFiles}. Copies are made one at a time on one thread, from a publisher, another
+ * coordinator or the workers.
  *
  * <p>A copy may be the only one, so it is deleted only if {@link CopyRetention} proves that its
  * model was removed, or if it was replaced and its space is needed. Publishing a model again
@@ -60,11 +62,14 @@ public final class ModelCopies implements AutoCloseable {
     private final PeriodicTask loop;
     private final Cancellation cancellation = new Cancellation();
 
-    /** These four are by model id. */
+    /** These five are by model id. */
     private final Map<String, ServedCopy> served = new ConcurrentHashMap<>();
 
     private final Map<String, ModelCopy> states = new ConcurrentHashMap<>();
     private final Map<String, Attempt> failures = new HashMap<>();
+
+    /** The originals as they were when they last differed from their model. */
+    private final Map<String, OriginalFiles> changed = new HashMap<>();
 
     /** The model as it was when its copy was last made or verified. */
     private final Map<String, ModelRecord> checked = new ConcurrentHashMap<>();
@@ -131,6 +136,13 @@ public final class ModelCopies implements AutoCloseable {
             PoolState state = coordinator.pool().state();
             reconcileIfChanged(state);
             for (ModelRecord model : state.models().values()) {
+                if (isRepublished(model)
+                        && OriginalFiles.read(folder, model.id())
+                                .filter(files -> !files.equals(OriginalFiles.of(files.paths())))
+                                .isPresent()) {
+                    // It now comes from another machine.
+                    OriginalFiles.forget(folder, model.id());
+                }
                 ServedCopy copy = served.get(model.id());
                 if (isRepublished(model) || (copy != null && !copy.isIntact())) {
                     stopServing(model.id());
@@ -163,7 +175,11 @@ public final class ModelCopies implements AutoCloseable {
             return;
         }
         reconciled = published;
+        checked.keySet().stream()
+                .filter(id -> !published.containsKey(id))
+                .forEach(id -> OriginalFiles.forget(folder, id));
         checked.keySet().retainAll(published.keySet());
+        changed.keySet().retainAll(published.keySet());
         undecidedAtSize = -1;
         Stream.concat(served.keySet().stream(), states.keySet().stream())
                 .filter(id -> !published.containsKey(id))
@@ -222,8 +238,16 @@ public final class ModelCopies implements AutoCloseable {
             return;
         }
         ModelCopy.Builder state = ModelCopy.newBuilder().setBytesTotal(bytesOf(model));
+        Optional<OriginalFiles> original = OriginalFiles.read(folder, model.id());
+        original.ifPresent(files -> state.setFile(files.paths().getFirst().toString()));
         try {
-            ServedCopy copy = copy(model, pool, sources);
+            GgufManifest manifest =
+                    ManifestCodec.decode(Manifest.parseFrom(model.manifest().encoded().bytes()));
+            ServedCopy copy =
+                    original.isPresent()
+                            ? serveOriginal(manifest, original.get())
+                            : copy(model, manifest, pool, sources);
+            state.setFile(copy.path().startsWith(folder) ? "" : copy.path().toString());
             served.put(model.id(), copy);
             if (cancellation.isCancelled()) {
                 stopServing(model.id());
@@ -244,10 +268,32 @@ public final class ModelCopies implements AutoCloseable {
         coordinator.onCopyChanged();
     }
 
-    private ServedCopy copy(ModelRecord model, PoolState state, List<String> sources)
+    /** Serves the publisher's files if they are still the model. They replace an older copy. */
+    private ServedCopy serveOriginal(GgufManifest manifest, OriginalFiles published)
+            throws IOException, InterruptedException {
+        OriginalFiles now = OriginalFiles.of(published.paths());
+        if (!now.equals(published)) {
+            if (now.equals(changed.get(manifest.id()))
+                    || !ServedCopy.matches(manifest, now.paths(), cancellation)) {
+                changed.put(manifest.id(), now);
+                Optional<Path> missing = now.paths().stream().filter(Files::notExists).findFirst();
+                throw new IOException(
+                        "%s %s, so only the workers' layers remain; put it back, or run 'sahkar publish --replace FILE'"
+                                .formatted(
+                                        missing.orElse(now.paths().getFirst()),
+                                        missing.isPresent() ? "is gone" : "has changed"));
+            }
+            now.save(folder, manifest.id());
+        }
+        if (now.paths().stream().noneMatch(path -> path.startsWith(folder))) {
+            new StoredCopy(folder.resolve(manifest.id())).delete();
+        }
+        return ServedCopy.open(manifest, now.paths(), options);
+    }
+
+    private ServedCopy copy(
+            ModelRecord model, GgufManifest manifest, PoolState state, List<String> sources)
             throws StoreException, IOException, InterruptedException {
-        GgufManifest manifest =
-                ManifestCodec.decode(Manifest.parseFrom(model.manifest().encoded().bytes()));
         Path own = folder.resolve(model.id());
         if (!Files.exists(own)) {
             for (String file : localFiles.get()) {

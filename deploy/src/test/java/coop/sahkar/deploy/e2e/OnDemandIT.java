@@ -126,7 +126,8 @@ class OnDemandIT {
             assertThat(states(pool)).isEqualTo(Map.of("one", "on_demand", "two", "ready"));
             assertThat(pool.run("models"))
                     .containsPattern("one .* on demand")
-                    .contains("Qwen3-8B", "needs ");
+                    .doesNotContain("Qwen3-8B");
+            assertThat(pool.run("models", "fit")).contains("Qwen3-8B", "needs ");
             assertThat(pool.run("models", "fit", Distribution.bundledModel().toString()))
                     .containsPattern("sahkar-tiny.* apache-2.0 +512 +fits +~");
             assertThat(json(http.get("/api/tags")).get("models")).hasSize(2);

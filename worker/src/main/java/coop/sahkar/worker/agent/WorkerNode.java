@@ -58,6 +58,7 @@ import coop.sahkar.worker.agent.host.HostOptions;
 import coop.sahkar.worker.agent.host.HostPorts;
 import coop.sahkar.worker.agent.host.HostedHeads;
 import coop.sahkar.worker.agent.host.LlamaLoader;
+import coop.sahkar.worker.agent.host.ModelRemover;
 import coop.sahkar.worker.agent.host.ShardFetcher;
 import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.host.SharedManifests;
@@ -127,6 +128,7 @@ public final class WorkerNode implements AutoCloseable {
     private final TensorStore store;
     private final ShardHost host;
     private final WorkerCache cache;
+    private final ModelRemover remover;
     private final ControlLinks links;
     private final LineMonitor line;
     private final KnownCoordinators coordinators;
@@ -223,6 +225,8 @@ public final class WorkerNode implements AutoCloseable {
         this.coordinators = KnownCoordinators.load(options.data());
         LlamaLibrary library = selectLibrary();
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
+        this.remover = new ModelRemover(store, cache, time);
+        resources.add(remover);
 
         this.certificate = WorkerCertificate.open(options, workerId, time);
         resources.add(certificate);
@@ -526,6 +530,9 @@ public final class WorkerNode implements AutoCloseable {
                         .setStopsInSeconds(Math.clamp(stopsInSeconds, 0, Integer.MAX_VALUE));
         host.shards().forEach(shard -> report.addShards(shard.toReport()));
         host.prefetches().forEach(shard -> report.addPrefetches(shard.toReport()));
+        store.bytesByModel().entrySet().stream()
+                .limit(Limits.MAX_HELD_SHARDS)
+                .forEach(model -> report.putStoredBytes(model.getKey(), model.getValue()));
         return report.addAllHeld(toWire(store.shards()))
                 .addAllCheckFiles(toWire(store.checkShards()));
     }
@@ -610,6 +617,9 @@ public final class WorkerNode implements AutoCloseable {
                 host.verify(assignment.getRepublishedAtMillisMap());
                 host.assign(desired);
                 host.prefetch(coordinator, AssignmentAdapter.prefetches(assignment));
+                if (assignment.hasPrefetches()) {
+                    remover.setRemoved(assignment.getRemovedModelsList());
+                }
                 if (assignment.hasChecks()) {
                     onChecks(coordinator, assignment.getChecks());
                 }

@@ -3,6 +3,7 @@ package coop.sahkar.model.capacity;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
+import java.util.Optional;
 
 /** The names of a model's states in JSON. */
 public final class ModelStates {
@@ -42,5 +43,11 @@ public final class ModelStates {
     public static boolean hasReducedContext(ModelCoverage model) {
         return model.getContextMissingBytes() > 0
                 && model.getContextLength() < model.getWantedContext();
+    }
+
+    /** Says what has happened to a file that the coordinator serves in place. */
+    public static Optional<String> fileProblem(ModelCoverage model) {
+        return Optional.of(model.getCopy().getProblem())
+                .filter(problem -> !problem.isEmpty() && !model.getCopy().getFile().isEmpty());
     }
 }

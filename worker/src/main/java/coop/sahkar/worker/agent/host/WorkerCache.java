@@ -62,6 +62,15 @@ public final class WorkerCache implements AutoCloseable {
         expire();
     }
 
+    /** Frees the sessions that wait for a model's shards to be loaded again. */
+    void discard(String modelId) {
+        shards.forEach((key, shard) -> {
+            if (key.modelId().equals(modelId)) {
+                shard.clear();
+            }
+        });
+    }
+
     /** Writes no more files, so that a worker exits at once. Existing files can still be read. */
     public void stopSaving() {
         disk.stopWriting();

@@ -64,6 +64,12 @@ public final class ShardCache implements KvDisk {
         return unloaded.size();
     }
 
+    /** Frees all waiting sessions. */
+    public synchronized void clear() {
+        unloaded.values().forEach(UnloadedSession::close);
+        unloaded.clear();
+    }
+
     /** Frees the waiting sessions that have expired, or whose data the disk has deleted. */
     public synchronized void expire(long nowNanos) {
         for (UnloadedSession session : List.copyOf(unloaded.values())) {

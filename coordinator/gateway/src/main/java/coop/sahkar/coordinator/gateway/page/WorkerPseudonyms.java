@@ -70,6 +70,9 @@ public final class WorkerPseudonyms {
                                 redact(model.getExplanation(), model.getExplanationMentionsList()))
                         .clearExplanationMentions()
                         .setFault(model.getFault().isEmpty() ? "" : FOR_MEMBERS);
+        if (model.hasCopy()) {
+            redacted.getCopyBuilder().clearFile();
+        }
         if (!model.getCopy().getProblem().isEmpty()) {
             redacted.getCopyBuilder().setProblem("the coordinator's log has the reason");
         }
@@ -85,7 +88,9 @@ public final class WorkerPseudonyms {
                     .clearEndpoint()
                     .clearOwner()
                     .clearName();
-            worker.clearTerms().setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
+            worker.clearTerms()
+                    .clearStoredBytes()
+                    .setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
             if (!worker.getChecks().getDispute().isEmpty()) {
                 worker.getChecksBuilder().setDispute(FOR_MEMBERS);
             }

@@ -336,6 +336,8 @@ public final class StatusReport {
             if (!model.getExplanation().isEmpty() && !ModelStates.isUnloaded(model)) {
                 problems.add(name + ": " + NetworkErrors.rewrite(model.getExplanation()));
             }
+            ModelStates.fileProblem(model)
+                    .ifPresent(problem -> problems.add(name + ": " + problem));
             if (!model.getFault().isEmpty()) {
                 problems.add(
                         name

@@ -62,11 +62,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "models",
         description = {
-            "List, pin or withdraw models, or see what else would fit.",
+            "List, pin or remove models, or see what else would fit.",
             "",
             "A pool may offer more models than fit at once. A request loads its model, and idle models give way, least recently used first. A pinned model stays loaded.",
             "",
-            "A model is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once.",
+            "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once. Every machine then deletes its layers, but never a publisher's own file.",
             "",
             "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
             "",
@@ -86,7 +86,8 @@ import picocli.CommandLine.Parameters;
             "  sahkar models --coordinator pool.example:7311",
             "  sahkar models fit hf.co/USER/REPO:Q4_K_M      would it fit?",
             "  sahkar models pin large-model                 keep it loaded",
-            "  sahkar models withdraw old-model              as soon as the policy allows",
+            "  sahkar models disk                            what takes the space?",
+            "  sahkar models rm old-model                    as soon as the policy allows",
             "  sahkar models withdraw old-model --notice 30d",
             "  sahkar models keep old-model                  cancel the withdrawal",
             "  sahkar models context large-model 128k        set the context length",
@@ -101,6 +102,9 @@ public final class ModelsCommand extends Subcommand {
 
     enum Action {
         LIST,
+        DISK,
+        RM,
+        REMOVE,
         WITHDRAW,
         KEEP,
         DRAFT,
@@ -120,7 +124,7 @@ public final class ModelsCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "list",
             description =
-                    "list (the default), fit, pin, unpin, withdraw, keep, draft, context or discard.")
+                    "list (the default), fit, disk, pin, unpin, rm (or withdraw), keep, draft, context or discard.")
     private Action action = Action.LIST;
 
     @Parameters(
@@ -167,7 +171,8 @@ public final class ModelsCommand extends Subcommand {
         }
         return switch (action) {
             case LIST -> list();
-            case WITHDRAW -> updateWithdrawal(false);
+            case DISK -> disk();
+            case RM, REMOVE, WITHDRAW -> updateWithdrawal(false);
             case KEEP -> updateWithdrawal(true);
             case DRAFT -> setDraftModel();
             case CONTEXT -> setContextLength();
@@ -205,6 +210,18 @@ public final class ModelsCommand extends Subcommand {
         return Objects.requireNonNullElseGet(
                         operator.pool().data(), () -> XdgFolders.data(System.getenv()))
                 .resolve(StoredCopy.PARENT);
+    }
+
+    private int disk() {
+        PoolStatus status = operator.status();
+        if (status.getAnonymized()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Only members see the machines' disks; sign in with 'sahkar join LINK', or use --key.");
+        }
+        DiskUsage usage = new DiskUsage(status, copiesFolder());
+        output.print(out(), usage::fields, usage::text);
+        return ExitCode.OK;
     }
 
     private int discard() {
@@ -391,8 +408,11 @@ public final class ModelsCommand extends Subcommand {
                 () ->
                         cancel
                                 ? notice.getModelId() + " will not be withdrawn."
-                                : "%s takes no new requests from %s on."
-                                        .formatted(notice.getModelId(), withdrawnAt));
+                                : notice.getGoneAtMillis() <= operator.status().getUnixMillis()
+                                        ? "Removed %s. Every machine deletes its layers once running responses have ended."
+                                                .formatted(ModelNames.of(notice.getModelId()))
+                                        : "%s takes no new requests from %s on."
+                                                .formatted(notice.getModelId(), withdrawnAt));
         return ExitCode.OK;
     }
 
@@ -414,15 +434,20 @@ public final class ModelsCommand extends Subcommand {
                                         ? "No models yet; publish one with 'sahkar publish FILE.gguf'.\n"
                                         : table(models, details, status))
                                 + unpublishedCopies(status)
-                                + (status.getWorkersCount() == 0
-                                        ? ""
-                                        : "\n"
-                                                + FitTable.of(
-                                                        planner(status)
-                                                                .wellKnown(
-                                                                        LIST_FITS_TIMEOUT_SECONDS),
-                                                        status)));
+                                + suggestions(status));
         return ExitCode.OK;
+    }
+
+    /** The well-known models would bury those that the pool has. */
+    private String suggestions(PoolStatus status) {
+        if (status.getWorkersCount() == 0) {
+            return "";
+        }
+        return "\n"
+                + (status.getModelsCount() > 0
+                        ? "'sahkar models fit' shows what else would fit, and 'sahkar models disk' what takes the space.\n"
+                        : FitTable.of(
+                                planner(status).wellKnown(LIST_FITS_TIMEOUT_SECONDS), status));
     }
 
     private static String table(

@@ -1,10 +1,12 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
+import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.ListenOptions;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.support.DataOptions;
@@ -17,6 +19,7 @@ import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.model.store.publish.ModelWithProjector;
+import coop.sahkar.model.store.publish.OriginalFiles;
 import coop.sahkar.model.store.publish.Publication;
 import coop.sahkar.model.store.publish.PublishOptions;
 import coop.sahkar.model.store.publish.Publisher;
@@ -31,6 +34,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -364,10 +368,35 @@ public final class PublishCommand extends Subcommand {
         PublishOptions options = options(chatTemplate, serve, transport);
         long bytes = origin.model().fileBytes();
         origin.keepLongScanUnder(data.path(""));
+        OriginalFiles files = OriginalFiles.of(origin.localFiles());
         try (Progress bar = Progress.ofBytes("Reading " + origin.fileName(), bytes)) {
-            return Publisher.publish(origin, options, bar::update, bar::printLine, _ -> {});
+            return Publisher.publish(
+                    origin,
+                    options,
+                    bar::update,
+                    bar::printLine,
+                    id -> offerInPlace(id, files, bar::printLine));
         } catch (StoreException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /** Spares a home pool's own PC the coordinator's copy. */
+    private void offerInPlace(String modelId, OriginalFiles files, Consumer<String> note) {
+        if (files.paths().isEmpty()
+                || !urls.isEmpty()
+                || !HomeFolder.isHome(data.path("coordinator"))) {
+            return;
+        }
+        try {
+            files.save(data.path(StoredCopy.PARENT), modelId);
+            note.accept(
+                    "Keep %s where it is: the pool makes no copy, and workers fetch their layers from it."
+                            .formatted(modelReference));
+        } catch (IOException e) {
+            note.accept(
+                    "The coordinator will copy the file, since %s cannot be written (%s)."
+                            .formatted(data.path(StoredCopy.PARENT), FileErrors.reason(e)));
         }
     }
 }

@@ -55,6 +55,12 @@ final class StoreIndex {
             this.key = key;
         }
 
+        void beginEviction() {
+            bytes = 0;
+            complete = false;
+            evicting = true;
+        }
+
         boolean isForCheck() {
             return key.checkShard().isPresent();
         }
@@ -245,9 +251,7 @@ final class StoreIndex {
             if ((freedBytes < bytes || entry.isSupersededBy(key, successor))
                     && entry.pinCount == 0) {
                 freedBytes += entry.bytes;
-                entry.bytes = 0;
-                entry.complete = false;
-                entry.evicting = true;
+                entry.beginEviction();
                 // Other files than shards may still be mapped, and must not be truncated.
                 boolean salvage =
                         shared.getOrDefault(entry.key, 0L) > 0 && entry.key.shard().isPresent();
@@ -255,6 +259,27 @@ final class StoreIndex {
             }
         }
         return evicted;
+    }
+
+    /** Evicts a model's files that are neither wanted nor in use; the caller deletes them. */
+    synchronized List<StoredKey> evictModel(String modelId) {
+        List<StoredKey> evicted = new ArrayList<>();
+        for (Entry entry : entries.values()) {
+            if (entry.key.modelId().equals(modelId)
+                    && entry.pinCount == 0
+                    && !entry.evicting
+                    && priority(entry.key) == Priority.NONE) {
+                entry.beginEviction();
+                evicted.add(entry.key);
+            }
+        }
+        return evicted;
+    }
+
+    synchronized Map<String, Long> bytesByModel() {
+        Map<String, Long> bytes = new TreeMap<>();
+        entries.values().forEach(entry -> bytes.merge(entry.key.modelId(), entry.bytes, Long::sum));
+        return bytes;
     }
 
     /** Ends an eviction. An interrupted one leaves a partial download of this size. */

@@ -25,6 +25,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -90,6 +91,22 @@ public final class TensorStore implements TensorCatalog {
     /** Returns the size of all files, counting the downloads of this run at their full size. */
     public long usedBytes() {
         return index.usedBytes();
+    }
+
+    /** Returns {@link #usedBytes} by model id. */
+    public Map<String, Long> bytesByModel() {
+        return index.bytesByModel();
+    }
+
+    /** Deletes a model's files, except those that are wanted or in use. */
+    public void delete(String modelId) {
+        List<StoredKey> evicted = index.evictModel(modelId);
+        evicted.forEach(this::deleteEvicted);
+        if (!evicted.isEmpty()
+                && !index.bytesByModel().containsKey(modelId)
+                && directory.resolve(modelId).toFile().delete()) {
+            LOG.info("Deleted the files of {}", modelId);
+        }
     }
 
     /** Returns the size of all files plus the free disk space. */

@@ -155,6 +155,11 @@ public final class LocalModel implements ModelOrigin {
     }
 
     @Override
+    public List<Path> localFiles() {
+        return file.parts();
+    }
+
+    @Override
     public boolean requiresServing() {
         return true;
     }

@@ -56,6 +56,11 @@ public interface ModelOrigin extends AutoCloseable {
     /** Returns the addresses from which workers can download the model without this process. */
     List<String> addresses();
 
+    /** Returns the model's parts and then its projector; empty unless all are on this machine. */
+    default List<Path> localFiles() {
+        return List.of();
+    }
+
     /** Returns true if some workers can download the model only through this process. */
     boolean requiresServing();
 

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** A model and its multimodal projector, each of which is a local file or on a hub. */
 public final class ModelWithProjector implements ModelOrigin {
@@ -141,6 +142,13 @@ public final class ModelWithProjector implements ModelOrigin {
     @Override
     public List<String> addresses() {
         return model.addresses();
+    }
+
+    @Override
+    public List<Path> localFiles() {
+        return model.localFiles().isEmpty() || file.localFiles().isEmpty()
+                ? List.of()
+                : Stream.concat(model.localFiles().stream(), file.localFiles().stream()).toList();
     }
 
     @Override

@@ -86,6 +86,14 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
         }
     }
 
+    Path firstPath() {
+        return parts.getFirst().path();
+    }
+
+    boolean isIntact() {
+        return parts.stream().noneMatch(Part::isModified);
+    }
+
     @Override
     public Optional<Handle> find(String requestedModel, String requestedPiece) {
         Piece piece = pieces.get(requestedPiece);

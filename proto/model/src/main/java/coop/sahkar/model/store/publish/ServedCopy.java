@@ -113,11 +113,14 @@ public final class ServedCopy implements AutoCloseable {
     /** Serves a folder that {@link #download} has completed, and leaves verifying to receivers. */
     public static ServedCopy open(GgufManifest manifest, Path folder, PublishOptions options)
             throws IOException, InterruptedException {
+        return open(manifest, files(manifest, folder), options);
+    }
+
+    /** Like the other {@code open}, for a model's parts and its projector. */
+    public static ServedCopy open(GgufManifest manifest, List<Path> files, PublishOptions options)
+            throws IOException, InterruptedException {
         return serve(
-                PublishedFile.open(
-                        files(manifest, folder),
-                        manifest.id(),
-                        ShardStore.piecesWithProjector(manifest)),
+                PublishedFile.open(files, manifest.id(), ShardStore.piecesWithProjector(manifest)),
                 manifest,
                 options);
     }
@@ -163,6 +166,18 @@ public final class ServedCopy implements AutoCloseable {
             }
             files.add(beside.toPath());
         }
+        return matches(manifest, files, cancellation)
+                ? Optional.of(open(manifest, files, options))
+                : Optional.empty();
+    }
+
+    /** True if these parts and projector are exactly this model. Reads all of them. */
+    public static boolean matches(
+            GgufManifest manifest, List<Path> files, Cancellation cancellation) throws IOException {
+        if (files.stream().mapToLong(path -> path.toFile().length()).sum()
+                != manifest.totalBytes()) {
+            return false;
+        }
         List<Piece> pieces = ShardStore.piecesWithProjector(manifest);
         try (PublishedFile file = PublishedFile.open(files, manifest.id(), pieces)) {
             for (Piece piece : pieces) {
@@ -171,13 +186,12 @@ public final class ServedCopy implements AutoCloseable {
                     if (handle == null
                             || !ModelWithProjector.sha256(handle, cancellation::throwIfCancelled)
                                     .equals(piece.sha256())) {
-                        return Optional.empty();
+                        return false;
                     }
                 }
             }
         }
-        return Optional.of(
-                serve(PublishedFile.open(files, manifest.id(), pieces), manifest, options));
+        return true;
     }
 
     private static ServedCopy serve(
@@ -193,7 +207,12 @@ public final class ServedCopy implements AutoCloseable {
 
     /** False once the file has been changed, moved or deleted. */
     public boolean isIntact() {
-        return file.find(manifest.id(), Piece.KEY_VALUES).isPresent();
+        return file.isIntact();
+    }
+
+    /** Returns the first file. */
+    public Path path() {
+        return file.firstPath();
     }
 
     @Override

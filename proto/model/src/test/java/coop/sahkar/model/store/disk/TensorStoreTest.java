@@ -81,6 +81,27 @@ class TensorStoreTest {
         assertThat(source.maxConcurrentReads.get()).isBetween(1, 3);
     }
 
+    @Test
+    void aRemovedModelIsDeletedOnceItIsNeitherInUseNorAssigned() throws Exception {
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
+        try (StoredFile inUse = obtain(store)) {
+            store.delete(Pieces.MODEL);
+            assertThat(inUse.path()).exists();
+        }
+        store.setWanted(store.shards(), List.of());
+        store.delete(Pieces.MODEL);
+        assertThat(store.bytesByModel()).containsEntry(Pieces.MODEL, file.layout().fileBytes());
+
+        store.setWanted(List.of(), List.of());
+        store.delete(Pieces.MODEL);
+
+        assertThat(directory).isEmptyDirectory();
+        assertThat(store.bytesByModel()).isEmpty();
+        try (StoredFile again = obtain(store)) {
+            assertThat(again.path()).exists();
+        }
+    }
+
     private void downloadProvisional(TensorStore store) throws Exception {
         ShardLayout real = file.layout();
         List<ShardLayout.PlacedPiece> pieces =
