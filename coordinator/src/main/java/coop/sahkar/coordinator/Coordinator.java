@@ -282,7 +282,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 audits.counts(),
                 modelFaults,
                 routes.outcome(),
-                placement::shortContexts,
+                placement::target,
                 placement::moves,
                 time::unixMillis,
                 relay.manager()::relayedBytes);
@@ -491,6 +491,15 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     public void onCopyChanged() {
         workerControl.requestSend();
+    }
+
+    /**
+     * Marks the pool as a home pool.
+     *
+     * @param workerId the worker on this coordinator's machine; empty if there is none
+     */
+    public void setHome(String workerId) {
+        statusView.setHome(workerId);
     }
 
     /** The replicated state. */

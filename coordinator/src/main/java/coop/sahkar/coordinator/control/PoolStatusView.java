@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.placement.ContextLimits;
 import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacedMemory;
+import coop.sahkar.coordinator.placement.Target;
 import coop.sahkar.coordinator.placement.Target.ShortContext;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
@@ -27,6 +28,7 @@ import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
@@ -42,6 +44,7 @@ import coop.sahkar.proto.v1.RecordStatus;
 import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -72,7 +75,7 @@ public final class PoolStatusView {
     private final AuditCounts audits;
     private final ModelFaults modelFaults;
     private final PlanOutcome plan;
-    private final Supplier<Map<String, ShortContext>> shortContexts;
+    private final Supplier<Target> target;
     private final Supplier<Map<String, Move>> moves;
     private final LongSupplier unixMillis;
     private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
@@ -82,11 +85,13 @@ public final class PoolStatusView {
     private volatile IntSupplier running = () -> 0;
     private volatile IntSupplier waiting = () -> 0;
 
+    /** Null unless this is a home pool. */
+    private volatile @Nullable String homeWorker;
+
     /**
      * Creates the view.
      *
      * @param softwareVersion this release's version
-     * @param shortContexts by id, the models that the plan gives less than their wanted context
      * @param relayedBytes the bytes relayed by this coordinator to and from a worker, by id
      */
     public PoolStatusView(
@@ -99,7 +104,7 @@ public final class PoolStatusView {
             AuditCounts audits,
             ModelFaults modelFaults,
             PlanOutcome plan,
-            Supplier<Map<String, ShortContext>> shortContexts,
+            Supplier<Target> target,
             Supplier<Map<String, Move>> moves,
             LongSupplier unixMillis,
             ToLongFunction<String> relayedBytes) {
@@ -112,7 +117,7 @@ public final class PoolStatusView {
         this.audits = audits;
         this.modelFaults = modelFaults;
         this.plan = plan;
-        this.shortContexts = shortContexts;
+        this.target = target;
         this.moves = moves;
         this.unixMillis = unixMillis;
         this.relayedBytes = relayedBytes;
@@ -132,6 +137,11 @@ public final class PoolStatusView {
         copies = source;
     }
 
+    /** Marks the pool as a home pool, whose own PC has this worker. */
+    public void setHome(String workerId) {
+        homeWorker = workerId;
+    }
+
     /** Returns the status of the whole pool. */
     public PoolStatus status() {
         PoolState state = log.state();
@@ -148,6 +158,10 @@ public final class PoolStatusView {
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
         status.setRecord(recordStatus(state));
+        String host = homeWorker;
+        if (host != null) {
+            status.setHome(true).setDefaultModel(latestModel(state));
+        }
         if (!state.cluster().restore().equals(Restore.NONE)) {
             status.setRestore(toWire(state.cluster().restore()));
         }
@@ -157,16 +171,47 @@ public final class PoolStatusView {
         }
         Map<String, Long> memory = PlacedMemory.byModel(state);
         ModelHolders holders = new ModelHolders(state, presence.values());
+        long maxLentBytes =
+                status.getWorkersList().stream()
+                        .filter(WorkerStatus::getPresent)
+                        .mapToLong(PoolCapacity::lentBytes)
+                        .max()
+                        .orElse(0);
         facts.keySet().retainAll(state.models().keySet());
         for (ModelRecord model : state.models().values()) {
             ModelCoverage.Builder coverage =
                     coverage(state, model, availability(state, presence, model));
             CheckAdapter.addCoverage(coverage, liveness.checks(), holders.of(model.id()));
+            new LayoutBuilder(model, holders.of(model.id()), target.get().primary(model.id()))
+                    .build(
+                            coverage.getNeededBytes() <= maxLentBytes,
+                            Optional.ofNullable(host).filter(id -> state.workers().containsKey(id)))
+                    .filter(_ -> coverage.getMissingCount() == 0)
+                    .ifPresent(coverage::setLayout);
             status.addModels(
                     coverage.setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
+    }
+
+    /**
+     * Returns the name of the chat model that was used or added last, preferably one that has run.
+     */
+    private String latestModel(PoolState state) {
+        List<String> drafts =
+                state.models().values().stream().map(ModelRecord::draftModelId).toList();
+        return state.models().values().stream()
+                .filter(model ->
+                        model.phase().hasName()
+                                && !model.isWithdrawn(unixMillis.getAsLong())
+                                && !drafts.contains(model.id()))
+                .filter(model -> ModelTask.of(model.manifest()) == ModelTask.GENERATION)
+                .max(
+                        Comparator.comparing((ModelRecord model) -> !model.phase().isIncomplete())
+                                .thenComparingLong(model -> model.usage().usedAtMillis()))
+                .map(model -> model.manifest().name())
+                .orElse("");
     }
 
     private RecordStatus recordStatus(PoolState state) {
@@ -228,7 +273,7 @@ public final class PoolStatusView {
     }
 
     private int contextLength(PoolState state, ModelRecord model) {
-        return sessionCapacity.maxTokens(state, model, shortContexts.get());
+        return sessionCapacity.maxTokens(state, model, target.get().shortContexts());
     }
 
     private long neededBytes(PoolState state, ModelRecord model) {
@@ -334,7 +379,7 @@ public final class PoolStatusView {
 
     private ModelCoverage.Builder coverage(
             PoolState state, ModelRecord model, Availability availability) {
-        ShortContext reduced = shortContexts.get().get(model.id());
+        ShortContext reduced = target.get().shortContexts().get(model.id());
         Readiness readiness = availability.readiness();
         ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
         copies.apply(model.id()).ifPresent(coverage::setCopy);

@@ -14,9 +14,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * While this coordinator is the leader, periodically writes to the replicated log the usage of
- * accounts that have a daily limit. A crash loses the usage counted since the last write. Anonymous
- * callers are skipped, so that their addresses are never stored on disk.
+ * While this coordinator is the leader, periodically writes to the replicated log the usage of all
+ * accounts. A crash loses the usage counted since the last write. Anonymous callers are skipped, so
+ * that their addresses are never stored on disk.
  */
 public final class DailyUsageWriter implements AutoCloseable {
     /** The write interval, which bounds the usage lost when the leader crashes. */
@@ -61,10 +61,7 @@ public final class DailyUsageWriter implements AutoCloseable {
         SortedMap<String, Long> changed = new TreeMap<>();
         long day = local.day();
         for (UsageSnapshot usage : local.usage()) {
-            boolean hasDailyLimit =
-                    registry.accounts().containsKey(usage.account())
-                            && registry.tierOf(usage.account()).tokensPerDay() > 0;
-            if (hasDailyLimit
+            if (registry.accounts().containsKey(usage.account())
                     && usage.tokensToday() > registry.dayUsage().tokens(usage.account(), day)) {
                 changed.put(usage.account(), usage.tokensToday());
             }

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.limits;
 
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.governance.DailyUsage;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -62,19 +63,28 @@ public final class LocalAccountLimiter implements AccountLimiter {
         windows.recordGrant(request, now, persistedDayTokens(now));
     }
 
-    /** Returns the usage of all tracked accounts, least recently active first. */
+    /**
+     * Returns the usage of all accounts, also from before a restart, least recently active first.
+     */
     public synchronized List<UsageSnapshot> usage() {
         ClockReading now = now();
         List<UsageSnapshot> usage = new ArrayList<>();
-        windows.all()
-                .forEach((account, window) ->
-                        usage.add(
-                                new UsageSnapshot(
-                                        account,
-                                        window.requestsThisMinute(now),
-                                        window.tokensThisMinute(now),
-                                        window.tokensToday(now),
-                                        window.sessions(now))));
+        var tracked = windows.all();
+        DailyUsage saved = pool.state().accounts().dayUsage();
+        saved.tokens()
+                .forEach((account, tokens) -> {
+                    if (saved.day() == now.day() && !tracked.containsKey(account)) {
+                        usage.add(new UsageSnapshot(account, 0, 0, tokens, 0));
+                    }
+                });
+        tracked.forEach((account, window) ->
+                usage.add(
+                        new UsageSnapshot(
+                                account,
+                                window.requestsThisMinute(now),
+                                window.tokensThisMinute(now),
+                                window.tokensToday(now),
+                                window.sessions(now))));
         return usage;
     }
 

@@ -146,6 +146,10 @@ public final class PlacementController {
         return keeper.step().prefetches();
     }
 
+    Target target() {
+        return keeper.target();
+    }
+
     /** Returns, by model id, each context that is below the wanted one for lack of memory. */
     public SortedMap<String, Target.ShortContext> shortContexts() {
         return keeper.target().shortContexts();

@@ -53,7 +53,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     private volatile Map<String, ReplacementFailure> failedReplacements = Map.of();
     private volatile boolean frozen;
     private volatile @Nullable PlanInput lastInput;
-    private volatile Map<String, Target.ShortContext> shortContexts = Map.of();
+    private volatile Target target = Target.NONE;
     private SortedSet<String> liveWorkers = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
@@ -105,9 +105,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
         return Optional.ofNullable(lastInput);
     }
 
-    /** Returns, by model id, each context that the last plan leaves below the wanted one. */
-    public Map<String, Target.ShortContext> shortContexts() {
-        return shortContexts;
+    public Target target() {
+        return target;
     }
 
     /** Returns what each model that is off its target does or waits for, by model id. */
@@ -165,7 +164,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
                             liveness::resumesAtMillis);
             var proposals = controller.decide(snapshot, liveness.barred(state, presence.values()));
             lastInput = controller.lastInput();
-            shortContexts = controller.shortContexts();
+            target = controller.target();
             shortfalls = controller.shortfalls();
             reasons = controller.reasons();
             failedReplacements = controller.failedReplacements();

@@ -12,7 +12,7 @@ import coop.sahkar.proto.Span;
  *
  * @param multiStage whether the worker can serve several stages of one route
  */
-record Replica(String workerId, boolean multiStage, AssignedShard shard) {
+public record Replica(String workerId, boolean multiStage, AssignedShard shard) {
 
     Replica(PlanWorker worker, AssignedShard shard) {
         this(worker.id(), worker.mayHave(Capability.SEVERAL_STAGES), shard);
@@ -25,7 +25,7 @@ record Replica(String workerId, boolean multiStage, AssignedShard shard) {
                 new AssignedShard(status.modelId(), status.span(), status.kvCells()));
     }
 
-    Span span() {
+    public Span span() {
         return shard.span();
     }
 

@@ -88,6 +88,11 @@ public record Target(
         return residents.getOrDefault(modelId, Resident.NONE);
     }
 
+    /** Returns the chain that a single chat with a model uses; empty if it has none. */
+    public List<Replica> primary(String modelId) {
+        return resident(modelId).primary();
+    }
+
     List<AssignedShard> shardsOf(String workerId) {
         return assignments.getOrDefault(workerId, List.of());
     }

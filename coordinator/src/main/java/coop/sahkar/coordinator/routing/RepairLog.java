@@ -13,8 +13,8 @@ import java.util.stream.Stream;
 /**
  * Counts the route repairs seen by this coordinator and keeps the most recent ones. Soft state. A
  * repair may be requested from one coordinator and observed to succeed by another. So after {@link
- * #QUIET_MILLIS} without a further request, a repair that got a route counts as finished and one
- * without counts as failed.
+ * #QUIET_MILLIS} without a further request, a repair that got a route counts as finished. One
+ * without may still wait for a load, so it is left out until its session ends.
  */
 public final class RepairLog implements RepairTracker {
     /** Older repairs are only counted. */
@@ -114,7 +114,8 @@ public final class RepairLog implements RepairTracker {
     public synchronized void onStarted(
             SessionId session, String modelId, int epoch, List<String> lost, String cause) {
         long now = clockMillis.getAsLong();
-        for (Repair earlier : newestFirst) {
+        List<String> allLost = lost;
+        for (Repair earlier : List.copyOf(newestFirst)) {
             if (!earlier.session.equals(session) || earlier.status != Status.RUNNING) {
                 continue;
             }
@@ -122,11 +123,16 @@ public final class RepairLog implements RepairTracker {
                 markRetried(earlier, lost, cause, now);
                 return;
             }
-            if (earlier.epoch < epoch) {
-                complete(earlier, isQuiet(earlier, now) ? outcome(earlier) : Status.FAILED);
+            if (earlier.epoch < epoch && isQuiet(earlier, now) && !earlier.waitingForRoute) {
+                complete(earlier, Status.FINISHED);
+            } else if (earlier.epoch < epoch) {
+                // A further attempt: the repair fails only if the session does.
+                markRetried(earlier, lost, cause, now);
+                allLost = earlier.lost;
+                newestFirst.remove(earlier);
             }
         }
-        newestFirst.addFirst(new Repair(session, modelId, epoch, lost, cause, now));
+        newestFirst.addFirst(new Repair(session, modelId, epoch, allLost, cause, now));
         if (newestFirst.size() > MAX_HISTORY) {
             Repair oldest = newestFirst.removeLast();
             complete(oldest, outcome(oldest));
@@ -221,8 +227,11 @@ public final class RepairLog implements RepairTracker {
         List<Entry> recent = new ArrayList<>(newestFirst.size());
         int running = 0;
         for (Repair repair : newestFirst) {
-            if (isQuiet(repair, now)) {
-                complete(repair, outcome(repair));
+            if (isQuiet(repair, now) && repair.status == Status.RUNNING) {
+                if (repair.waitingForRoute) {
+                    continue;
+                }
+                complete(repair, Status.FINISHED);
             }
             running += repair.status == Status.RUNNING ? 1 : 0;
             recent.add(

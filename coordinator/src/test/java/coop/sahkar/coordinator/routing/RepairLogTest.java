@@ -39,6 +39,8 @@ class RepairLogTest {
         assertThat(log.view().running()).isEqualTo(1);
         assertThat(log.view().recent().getFirst().cause()).isEqualTo("no spare");
         nowMillis += RepairLog.QUIET_MILLIS;
+        assertThat(log.view().failed()).as("it may wait for a load").isZero();
+        log.onSessionEnded(SESSION, false);
         assertThat(log.view().failed()).isEqualTo(1);
         assertThat(log.view().finished()).isZero();
     }
@@ -94,12 +96,14 @@ class RepairLogTest {
     }
 
     @Test
-    void anotherRepairOfTheSameSessionMeansThatTheLastDidNotHelp() {
+    void anotherAttemptIsNoFailureUntilTheSessionFails() {
         begin(SESSION, 2);
         nowMillis += 100;
         begin(SESSION, 3);
-        assertThat(log.view().failed()).isEqualTo(1);
+        assertThat(log.view().failed()).isZero();
         assertThat(log.view().running()).isEqualTo(1);
+        log.onSessionEnded(SESSION, false);
+        assertThat(log.view().failed()).isEqualTo(1);
     }
 
     @Test

@@ -271,6 +271,8 @@ class GovernancePagesIT extends InBrowser {
             phone.assertNoProblems();
             phone.screenshot("device-link-phone");
             phone.page().getByText("Add this browser").click();
+            phone.page().waitForURL(url -> url.endsWith("/"));
+            phone.open("/account");
             phone.page().getByText("Create a recovery code").click();
             phone.page().getByText("I have saved it").scrollIntoViewIfNeeded();
             phone.assertNoProblems();

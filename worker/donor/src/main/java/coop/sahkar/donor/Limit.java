@@ -69,6 +69,14 @@ public enum Limit {
         return example;
     }
 
+    /** Its values if it has only a few; otherwise empty. */
+    public List<String> choices() {
+        return switch (this) {
+            case ON_BATTERY, KEEP_AWAKE, AUTO_UPGRADE -> List.of(byDefault, example);
+            default -> List.of();
+        };
+    }
+
     /** True if a running worker must reload its layers to apply a change. */
     boolean needsRestart() {
         return switch (this) {

@@ -1,12 +1,14 @@
 package coop.sahkar.deploy.chat;
 
 import coop.sahkar.base.ModelNames;
+import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ModelInfo;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jline.reader.EndOfFileException;
 import org.jline.reader.LineReader;
@@ -44,13 +46,16 @@ public final class ChatLoop {
 
     private final Conversation conversation;
     private final Path history;
+    private final Function<Completion, String> stats;
 
     /**
      * Creates a loop for a conversation.
      *
      * @param history the file that stores input history for the arrow keys
+     * @param stats formats a completion for {@code /stats}
      */
-    public ChatLoop(Conversation conversation, Path history) {
+    public ChatLoop(Conversation conversation, Path history, Function<Completion, String> stats) {
+        this.stats = stats;
         this.conversation = conversation;
         this.history = history;
     }
@@ -149,7 +154,7 @@ public final class ChatLoop {
                             terminal,
                             conversation
                                     .lastCompletion()
-                                    .map(CompletionStats::format)
+                                    .map(stats)
                                     .orElse("No response has completed yet."));
             default -> println(terminal, "There is no " + name + ".\n" + HELP);
         }

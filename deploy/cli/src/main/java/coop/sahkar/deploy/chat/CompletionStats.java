@@ -5,6 +5,7 @@ import coop.sahkar.client.Completion;
 import coop.sahkar.client.Part;
 import coop.sahkar.proto.RouteStage;
 import java.util.Locale;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 
 /** Formats the usage and timings of a completion for the terminal. */
@@ -12,10 +13,10 @@ public final class CompletionStats {
     private CompletionStats() {}
 
     /** Formats token counts, throughput, time to first token and the workers of the route. */
-    public static String format(Completion completion) {
+    public static String format(Completion completion, UnaryOperator<String> names) {
         String route =
                 completion.answering().route().stream()
-                        .map(CompletionStats::formatStage)
+                        .map(stage -> formatStage(stage, names))
                         .collect(Collectors.joining(" > "));
         return String.format(
                 Locale.ROOT,
@@ -40,7 +41,7 @@ public final class CompletionStats {
                         .collect(Collectors.joining(", then "));
     }
 
-    private static String formatStage(RouteStage stage) {
-        return stage.workerId() + " (layers " + HumanFormat.blocks(stage.span()) + ")";
+    private static String formatStage(RouteStage stage, UnaryOperator<String> names) {
+        return names.apply(stage.workerId()) + " (layers " + HumanFormat.blocks(stage.span()) + ")";
     }
 }

@@ -30,7 +30,7 @@ import picocli.CommandLine.ParseResult;
 final class CliExceptionHandler implements IExecutionExceptionHandler, IParameterExceptionHandler {
     private static final int MAX_CAUSES = 16;
     private static final String SIGN_IN =
-            "Sign this machine in with 'sahkar join LINK' and a device link from your account page, or set SAHKAR_API_KEY. A worker's install command does not sign you in.";
+            "Sign this machine in with 'sahkar join LINK' and a device link from your account page or from 'sahkar member link' on a signed-in machine, or set SAHKAR_API_KEY. A worker's install command does not sign you in.";
 
     /** What the gateway tells HTTP clients, which is no help on the command line. */
     private static final Pattern HEADER_ADVICE =

@@ -51,7 +51,7 @@ class LedgerReportTest {
 
     @Test
     void tablesShowAllBalancesAndTheirZeroSum() {
-        assertThat(LedgerReport.balances(LEDGER))
+        assertThat(LedgerReport.balances(LEDGER, id -> id))
                 .contains("commons    -1.500000", "worker/w1  1.500000", "are zero");
         assertThat(LedgerReport.statement(LEDGER)).contains("2023-11-14T22:13:20Z  c1");
     }

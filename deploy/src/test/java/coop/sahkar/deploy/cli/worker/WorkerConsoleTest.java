@@ -27,14 +27,12 @@ class WorkerConsoleTest {
     void aRelayedWorkerExplainsHowToAllowDirectConnections() {
         console.onReady(self("127.0.0.1:40112"));
         console.onRelayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
-        assertThat(lines.getLast())
-                .endsWith(
-                        "That is slower; --listen 127.0.0.1:7400 may allow direct connections, behind NAT only with --advertise and a forwarded port");
+        assertThat(lines).as("a relay on this machine is no detour").hasSize(1);
         console.onReady(self("home.example:7400"));
         console.onRelayed("127.0.0.1:7311", "nobody answers at home.example:7400");
         assertThat(lines.getLast())
                 .endsWith(
-                        "That is slower; --advertise and a forwarded port allow direct connections");
+                        "That is slower, unless they find a direct link; --advertise and a forwarded port allow direct connections");
     }
 
     private static WorkerDescriptor self(String endpoint) {

@@ -10,8 +10,11 @@ import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 
 /** Says whose machines are missing when a model is unavailable. */
@@ -70,16 +73,21 @@ public final class Outages {
 
     /** Like {@link #name(WorkerStatus)}, with the id as well if another machine has that name. */
     public static String name(PoolStatus status, String workerId) {
-        String name =
-                status.getWorkersList().stream()
-                        .filter(worker -> worker.getHello().getWorkerId().equals(workerId))
-                        .map(Outages::name)
-                        .findFirst()
-                        .orElse(workerId);
-        return status.getWorkersList().stream().filter(worker -> name(worker).equals(name)).count()
-                        > 1
-                ? "%s (%s)".formatted(name, workerId)
-                : name;
+        return names(status).apply(workerId);
+    }
+
+    /** The same for many ids. */
+    public static UnaryOperator<String> names(PoolStatus status) {
+        Map<String, String> names = new HashMap<>();
+        Map<String, Integer> counts = new HashMap<>();
+        for (WorkerStatus worker : status.getWorkersList()) {
+            names.put(worker.getHello().getWorkerId(), name(worker));
+            counts.merge(name(worker), 1, Integer::sum);
+        }
+        return id -> {
+            String name = names.getOrDefault(id, id);
+            return counts.getOrDefault(name, 0) > 1 ? "%s (%s)".formatted(name, id) : name;
+        };
     }
 
     /** Returns a machine's name, or else its id, and its owner. */

@@ -15,6 +15,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.UnaryOperator;
 
 /**
  * Converts a pool's status to the fields that {@code GET /status} and {@code sahkar status --json}
@@ -122,6 +123,7 @@ public final class StatusFields {
         fields.put("explanation", model.getExplanation());
         fields.put("fault", model.getFault());
         fields.put("move", Moves.fields(model));
+        fields.put("layout", ModelLayouts.fields(model, UnaryOperator.identity()));
         fields.put(
                 "state",
                 ModelStates.label(

@@ -17,10 +17,13 @@ import java.time.ZoneId;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.time.format.TextStyle;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Renders the worker's page. It has no scripts: the status is a frame that reloads itself. */
 final class PageHtml {
@@ -89,13 +92,13 @@ final class PageHtml {
             fields.append(
                     """
                     <div class="limit"><label for="%1$s">%2$s</label><div>
-                    <input id="%1$s" name="%1$s" value="%3$s" aria-describedby="%1$s-note">
+                    %3$s
                     <small id="%1$s-note" class="%4$s">%5$s</small></div></div>
                     """
                             .formatted(
                                     limit.key(),
                                     limit.label(),
-                                    escape(typed.apply(limit)),
+                                    field(limit, typed.apply(limit)),
                                     errors.containsKey(limit) ? "error" : "",
                                     escape(errors.getOrDefault(limit, note))));
         }
@@ -223,5 +226,23 @@ final class PageHtml {
                 .replace("<", "&lt;")
                 .replace(">", "&gt;")
                 .replace("\"", "&quot;");
+    }
+
+    private static String field(Limit limit, String typed) {
+        String attributes =
+                "id=\"%1$s\" name=\"%1$s\" aria-describedby=\"%1$s-note\"".formatted(limit.key());
+        if (limit.choices().isEmpty()) {
+            return "<input %s value=\"%s\">".formatted(attributes, escape(typed));
+        }
+        return Stream.of(List.of(""), limit.choices(), List.of(typed))
+                .flatMap(List::stream)
+                .distinct()
+                .map(value ->
+                        "<option value=\"%s\"%s>%s</option>"
+                                .formatted(
+                                        escape(value),
+                                        value.equals(typed) ? " selected" : "",
+                                        value.isEmpty() ? "default" : escape(value)))
+                .collect(Collectors.joining("", "<select " + attributes + ">", "</select>"));
     }
 }

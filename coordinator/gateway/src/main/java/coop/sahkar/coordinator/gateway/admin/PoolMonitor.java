@@ -243,6 +243,7 @@ public final class PoolMonitor implements AutoCloseable {
         fields.put("coordinators", pool.coordinators().size());
         fields.put("led", !status.getLeaderId().isEmpty());
         fields.put("certificates", pool.transport().tls().isPresent());
+        fields.put("home", status.getHome());
         fields.put("running", status.getRunning());
         fields.put("waiting", status.getWaiting());
         fields.put("machines", PoolSummary.workerTotals(status));
@@ -258,7 +259,7 @@ public final class PoolMonitor implements AutoCloseable {
         fields.put(
                 "models",
                 PoolSummary.models(
-                        status,
+                        named ? status : names.redact(status),
                         pool.models().stream()
                                 .map(model -> named ? model : names.redact(model))
                                 .toList()));

@@ -61,6 +61,7 @@ public final class PageFiles {
         "install.js",
         "invite.js",
         "join.js",
+        "layout.js",
         "lib.js",
         "machines.js",
         "markdown.js",
@@ -101,6 +102,7 @@ public final class PageFiles {
         "record.js",
         "snippets.js",
         "tabs.js",
+        "usage.js",
     };
 
     private static final String NPM = "org.webjars.npm";

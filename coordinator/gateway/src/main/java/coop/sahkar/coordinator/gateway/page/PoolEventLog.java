@@ -111,7 +111,6 @@ public final class PoolEventLog {
         if (hasBaseline) {
             List<RepairStatus> recent = repairs.getLastList();
             newest(recent, RepairStage.REPAIR_STAGE_FAILED, repairs.getFailed() - failed)
-                    .filter(repair -> recent.stream().noneMatch(other -> isRetryOf(other, repair)))
                     .forEach(repair -> addEvent(EventType.BROKEN_OFF, repair, nowMillis));
             newest(recent, RepairStage.REPAIR_STAGE_FINISHED, repairs.getFinished() - repaired)
                     .filter(_ -> anyWorkerPresent) // Skip if the replacement workers are gone too.
@@ -126,14 +125,6 @@ public final class PoolEventLog {
         return recent.stream()
                 .filter(repair -> repair.getStage() == stage)
                 .limit(Math.max(0, count));
-    }
-
-    /**
-     * True if {@code later} may be a further repair of the same generation, which then continued.
-     */
-    private static boolean isRetryOf(RepairStatus later, RepairStatus repair) {
-        return later.getEpoch() > repair.getEpoch()
-                && later.getModelId().equals(repair.getModelId());
     }
 
     private void addEvent(EventType type, RepairStatus repair, long nowMillis) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.page;
 
+import coop.sahkar.model.capacity.ModelLayouts;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.Moves;
 import coop.sahkar.model.capacity.Outages;
@@ -19,6 +20,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -106,6 +108,7 @@ public final class PoolSummary {
         }
         Map<String, ModelCoverage> coverage = new TreeMap<>();
         status.getModelsList().forEach(model -> coverage.put(model.getModelId(), model));
+        UnaryOperator<String> names = Outages.names(status);
         List<Map<String, Object>> result = new ArrayList<>();
         for (ModelStatus model : models) {
             int[] modelDeltas = deltas.getOrDefault(model.getModelId(), new int[1]);
@@ -120,6 +123,8 @@ public final class PoolSummary {
                     "context_missing_bytes",
                     ModelStates.hasReducedContext(details) ? details.getContextMissingBytes() : 0);
             fields.put("move", Moves.fields(details));
+            fields.put("layout", ModelLayouts.fields(details, names));
+            fields.put("file_problem", ModelStates.fileProblem(details).orElse(""));
             result.add(fields);
         }
         return result;

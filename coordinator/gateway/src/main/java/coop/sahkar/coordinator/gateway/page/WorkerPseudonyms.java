@@ -5,6 +5,7 @@ import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.Mention;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelLayout;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RepairStatus;
@@ -12,6 +13,7 @@ import coop.sahkar.proto.v1.WorkerStatus;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
@@ -70,6 +72,18 @@ public final class WorkerPseudonyms {
                                 redact(model.getExplanation(), model.getExplanationMentionsList()))
                         .clearExplanationMentions()
                         .setFault(model.getFault().isEmpty() ? "" : FOR_MEMBERS);
+        if (model.hasLayout()) {
+            ModelLayout.Builder layout = redacted.getLayoutBuilder().clearEssentialWorkers();
+            model.getLayout()
+                    .getEssentialWorkersList()
+                    .forEach(id -> layout.addEssentialWorkers(pseudonym(id)));
+            Stream.of(
+                            layout.getStagesBuilderList(),
+                            layout.getSparesBuilderList(),
+                            layout.getNextBuilderList())
+                    .flatMap(List::stream)
+                    .forEach(stage -> stage.setWorkerId(pseudonym(stage.getWorkerId())));
+        }
         if (model.hasCopy()) {
             redacted.getCopyBuilder().clearFile();
         }

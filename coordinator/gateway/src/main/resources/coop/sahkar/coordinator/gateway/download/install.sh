@@ -637,6 +637,9 @@ uninstall() {
     for kept in "$data" "${config%/*}" "${XDG_CACHE_HOME:-$HOME/.cache}/sahkar"; do
         if [ -d "$kept" ]; then say "Kept: $kept"; fi
     done
+    if [ -d "$data/account" ]; then
+        say "$data holds your account's API key and signing key. Delete it before you give this machine away."
+    fi
 }
 
 main() {

@@ -12,6 +12,7 @@ import { h, useEffect, useState } from "./lib.js";
  * @property {string | null} contact
  * @property {string} base_url
  * @property {string | null} [ca_certificate]
+ * @property {boolean} [home]
  * @property {boolean} open_signup
  * @property {boolean} key_required
  */
@@ -41,8 +42,9 @@ export function useAbout() {
 
 /** The base URL for OpenAI clients. @param {About} about */
 export function apiBaseUrl(about) {
-  // A home pool's own PC has a port without TLS, and may be unable to reach the public address.
-  const local = location.protocol === "http:" && about.base_url.startsWith("https:");
+  // A home pool has several addresses, and this computer may be unable to reach the public one.
+  const local =
+    about.home || (location.protocol === "http:" && about.base_url.startsWith("https:"));
   return `${(local ? UNKNOWN : about).base_url.replace(/(\/v1)?\/?$/, "")}/v1`;
 }
 

@@ -16,34 +16,13 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
 import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
 import { Snippets } from "./snippets.js";
+import { Usage } from "./usage.js";
 
 /** @typedef {{ id: string, label: string, created_at: number, created_by: string, current: boolean, device?: string, served_by: string[] }} OwnKey */
 /** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
 const LEDGER_POLL_MILLIS = 15_000;
-
-function Usage() {
-  const usage = useFetch("v1/usage", POLL_MILLIS);
-  const used = usage.value?.data[0] ?? {};
-  const fields = /** @type {const} */ ([
-    "tokens_today",
-    "tokens_this_minute",
-    "requests_this_minute",
-    "sessions",
-  ]);
-  return section(
-    "usage",
-    t("usage"),
-    usage.error,
-    h(Figures, {
-      figures: fields.map((field) => [
-        t(`usage_${field}`),
-        usage.value ? formatNumber(used[field] ?? 0) : "…",
-      ]),
-    }),
-  );
-}
 
 /**
  * What the account's machines have given, beside what it has used.
@@ -159,8 +138,8 @@ function OwnKeys({ revision }) {
   );
 }
 
-/** @param {{ lends: boolean }} props */
-function OwnMachines({ lends }) {
+/** @param {{ about: import("./about.js").About | null, lends: boolean }} props */
+function OwnMachines({ about, lends }) {
   const action = useAction();
   const list = useFetch("v1/account/machines", POLL_MILLIS);
   /** @type {OwnMachine[]} */
@@ -211,7 +190,7 @@ function OwnMachines({ lends }) {
       })),
     }),
     action.error,
-    h(LendMachine, { permitted: lends }),
+    h(LendMachine, { about, permitted: lends }),
   );
 }
 
@@ -236,7 +215,7 @@ export function AccountPage({ about, account, membership }) {
             h(StorageWarning, {}),
             membership && h(RecoveryCode, { membership }),
             membership && h(Devices, { membership }),
-            h(OwnMachines, { lends: account.lends }),
+            h(OwnMachines, { about, lends: account.lends }),
           ],
           about && h(Snippets, { about }),
           account.invites && h(Invitations, {}),

@@ -20,7 +20,7 @@ export function Checklist({ pool, revision }) {
     ["checkMachine", "join", pool.machines.known > 0],
     ["checkModel", "operate?models", pool.models.some((model) => !model.first_load)],
     ["checkInvite", "operate?people", members.data.length > 1],
-    ["checkSpare", "join", pool.machines.known > 1],
+    [pool.home ? "checkSecondPc" : "checkSpare", "join", pool.machines.known > 1],
   ]);
   if (steps.every(([, , done]) => done)) {
     return null;

@@ -89,7 +89,7 @@ function modelFindings(model, pool) {
       absent: pool.absent,
       mend: "sahkar worker",
     });
-  } else if (minReplicas === 1) {
+  } else if (minReplicas === 1 && !pool.home) {
     const what = `${model.name}: ${replicationMessages(model)[0]}`;
     findings.push({ urgency: "soon", what, mend: "sahkar worker" });
   }

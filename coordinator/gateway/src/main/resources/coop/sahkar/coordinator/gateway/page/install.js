@@ -7,7 +7,7 @@ import { h, useEffect, useState } from "./lib.js";
 import { useAction, useFetch } from "./requests.js";
 
 /** @typedef {"linux" | "macos" | "windows"} System */
-/** @typedef {{ version: string, platforms: string[], sh: string, powershell: string }} Installer */
+/** @typedef {{ sh: string, powershell: string }} Installer */
 
 const SYSTEMS = { linux: "Linux", macos: "macOS", windows: "Windows" };
 
@@ -23,8 +23,12 @@ function detectSystem() {
   return /Macintosh|iPhone|iPad/.test(agent) ? "macos" : "linux";
 }
 
-export function isEncrypted() {
-  return location.protocol === "https:";
+/**
+ * A home pool has TLS, although its own PC uses a port without.
+ * @param {import("./about.js").About | null} about
+ */
+export function isEncrypted(about) {
+  return location.protocol === "https:" || Boolean(about?.ca_certificate);
 }
 
 /** Tells phone users where to continue; renders nothing on a computer. */
@@ -68,9 +72,9 @@ function installCommand(installer, { system, gigabytes, token }) {
 
 /**
  * Each command contains a new join token, which admits one machine. A pool without TLS has no tokens.
- * @param {{ immediately: boolean }} props whether to create the first token without a click
+ * @param {{ immediately: boolean, encrypted: boolean }} props whether to create the first token without a click
  */
-export function InstallCommand({ immediately }) {
+export function InstallCommand({ immediately, encrypted }) {
   const installer = useFetch("v1/installer");
   const action = useAction();
   const [system, setSystem] = useState(detectSystem);
@@ -78,10 +82,14 @@ export function InstallCommand({ immediately }) {
   const [grant, setGrant] = useState(
     /** @type {{ token: string, expires_at: number } | null} */ (null),
   );
+  const [chosenPlace, setPlace] = useState("");
+  const lan = installer.value?.lan;
+  const place =
+    chosenPlace || (installer.value?.sh.includes(`${location.origin}/`) ? "elsewhere" : "lan");
   const createToken = () =>
     action.run(async () => setGrant(await sendJson("POST", "v1/account/machines", {})));
   useEffect(() => {
-    if (immediately && isEncrypted()) {
+    if (immediately && encrypted) {
       createToken();
     }
   }, []);
@@ -99,6 +107,13 @@ export function InstallCommand({ immediately }) {
         selected: system,
         onSelect: setSystem,
       }),
+      lan &&
+        h(ToggleGroup, {
+          label: t("installPlace"),
+          options: { lan: t("installLan"), elsewhere: t("installElsewhere") },
+          selected: place,
+          onSelect: setPlace,
+        }),
       h(MemoryChoice, { gigabytes, onChange: setGigabytes }),
     ),
     // The other systems can fall back to the llama.cpp in the jars.
@@ -107,16 +122,20 @@ export function InstallCommand({ immediately }) {
       h("p", { class: "error" }, t("noWindowsBuild")),
     system !== "linux" &&
       h("p", { class: "muted" }, t("installerUntested", { system: SYSTEMS[system] })),
-    (grant || !isEncrypted()) &&
+    (grant || !encrypted) &&
       installer.value &&
       h(Copyable, {
         id: "install-command",
         label: t(system === "windows" ? "pasteInPowerShell" : "pasteInTerminal"),
-        text: installCommand(installer.value, { system, gigabytes, token: grant?.token ?? "" }),
+        text: installCommand((place === "lan" && lan) || installer.value, {
+          system,
+          gigabytes,
+          token: grant?.token ?? "",
+        }),
       }),
     grant &&
       h("p", { class: "muted" }, t("installValidity", { when: formatTime(grant.expires_at) })),
-    isEncrypted()
+    encrypted
       ? h(
           "button",
           { type: "button", class: grant ? undefined : "primary", onClick: createToken },

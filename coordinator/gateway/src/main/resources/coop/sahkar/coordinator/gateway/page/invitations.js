@@ -22,6 +22,9 @@ const POLL_MILLIS = 15_000;
 
 /** @param {{ invitation: NewInvitation }} props */
 function NewLink({ invitation }) {
+  const certificate = useFetch(
+    invitation.link.startsWith("https:") ? "health/certificate" : "",
+  ).value;
   return h(
     "div",
     { class: "card new-invitation", role: "status" },
@@ -30,6 +33,7 @@ function NewLink({ invitation }) {
       {},
       h("p", {}, t("invitationCreated", { when: formatTime(invitation.expires_at) })),
       h(Copyable, { id: "invitation-link", label: t("invitationLink"), text: invitation.link }),
+      certificate?.trusted === false && h("p", { class: "muted" }, t("invitationWarning")),
     ),
     h(QrCode, { rows: invitation.qr }),
   );

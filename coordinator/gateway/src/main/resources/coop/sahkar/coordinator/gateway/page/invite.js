@@ -193,7 +193,7 @@ function AccountCreated({ about, created, account, membership }) {
       "lend",
       t("lendOptional"),
       h("p", {}, t("joinIntro")),
-      account && h(LendMachine, { permitted: account.lends, immediately: true }),
+      account && h(LendMachine, { about, permitted: account.lends, immediately: true }),
     ),
   ];
 }

@@ -7,9 +7,14 @@ import { t } from "./i18n.js";
 import { InstallCommand, isEncrypted, MemoryChoice, PhoneNotice } from "./install.js";
 import { h, useState } from "./lib.js";
 
-/** Whether the pool serves only this computer, which therefore has Sahkar already. */
-function isLocalPool() {
-  return !isEncrypted() && ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
+/** @typedef {import("./about.js").About | null} About */
+
+/**
+ * Whether the pool serves only this computer, which therefore has Sahkar already.
+ * @param {About} about
+ */
+function isLocalPool(about) {
+  return !isEncrypted(about) && ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
 }
 
 function LocalWorkerCommand() {
@@ -28,16 +33,22 @@ function LocalWorkerCommand() {
 
 /**
  * How to lend a machine to this pool.
- * @param {{ permitted: boolean, immediately?: boolean }} props whether the account may create join
+ * @param {{ about: About, permitted: boolean, immediately?: boolean }} props whether the account may create join
  *     tokens, and whether to create one without a click
  */
-export function LendMachine({ permitted, immediately = false }) {
-  if (isEncrypted() && !permitted) {
+export function LendMachine({ about, permitted, immediately = false }) {
+  if (!about) {
+    return null;
+  }
+  if (isEncrypted(about) && !permitted) {
     return h("p", { class: "byline" }, t("mayNotLend"));
   }
   return [
     h(PhoneNotice, {}),
-    isLocalPool() ? h(LocalWorkerCommand, {}) : h(InstallCommand, { immediately }),
+    about.home && location.protocol === "http:" && h("p", { class: "byline" }, t("joinFromHost")),
+    isLocalPool(about)
+      ? h(LocalWorkerCommand, {})
+      : h(InstallCommand, { immediately, encrypted: isEncrypted(about) }),
   ];
 }
 
@@ -51,15 +62,15 @@ export function JoinPage({ about, account }) {
     { id: "content", class: "page" },
     h("h1", {}, t("joinTitle")),
     h("p", { class: "lead" }, t("joinIntro")),
-    account?.account || !isEncrypted()
-      ? h(LendMachine, { permitted: account?.lends === true })
+    account?.account || !isEncrypted(about)
+      ? h(LendMachine, { about, permitted: account?.lends === true })
       : [h(PhoneNotice, {}), h(AccountRequired, { about, reason: "joinNeedsAccount" })],
     h(OneMoreMachine, {}),
     h("h2", {}, t("joinNext")),
     h(
       "ol",
       { class: "steps" },
-      !isLocalPool() && h("li", {}, t("stepInstall")),
+      !isLocalPool(about) && h("li", {}, t("stepInstall")),
       h("li", {}, t("stepVerify")),
       h("li", {}, t("stepLeave")),
     ),

@@ -90,7 +90,11 @@ export function Keys({ membersDecide }) {
     cells: [
       [
         h("bdi", {}, apiKey.account),
-        h("small", {}, h("bdi", {}, apiKey.label)),
+        h(
+          "small",
+          {},
+          h("bdi", {}, apiKey.label === "recovered" ? t("keyOfDevice") : apiKey.label),
+        ),
         h("small", {}, describeServedBy(apiKey.served_by)),
       ],
       t(`role_${apiKey.role}`),

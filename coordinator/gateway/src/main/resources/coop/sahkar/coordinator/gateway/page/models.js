@@ -190,8 +190,8 @@ function Publishing({ models }) {
   ];
 }
 
-/** @param {{ models: Model[], membersDecide: boolean }} props */
-export function Models({ models, membersDecide }) {
+/** @param {{ models: Model[], membersDecide: boolean, atOnce: boolean }} props `atOnce` without a notice period */
+export function Models({ models, membersDecide, atOnce }) {
   const action = useAction();
   return h(
     "section",
@@ -233,11 +233,12 @@ export function Models({ models, membersDecide }) {
           !membersDecide &&
             h(ConfirmButton, {
               key: String(withdrawn),
-              label: t(withdrawn ? "cancelWithdrawal" : "withdraw"),
+              label: t(withdrawn ? "cancelWithdrawal" : atOnce ? "removeModel" : "withdraw"),
               name: withdrawn
                 ? `${t("cancelWithdrawal")}: ${model.name}`
-                : t("withdrawNamed", { model: model.name }),
-              reason: "optional",
+                : t(atOnce ? "removeModelNamed" : "withdrawNamed", { model: model.name }),
+              reason: atOnce ? undefined : "optional",
+              warning: atOnce && !withdrawn ? t("removeModelWarning") : undefined,
               disabled: action.busy,
               onConfirm: (reason) =>
                 action.run(() =>

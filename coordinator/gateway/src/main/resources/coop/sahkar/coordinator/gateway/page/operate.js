@@ -15,6 +15,7 @@ import { isAboutSetting, PolicyForm } from "./policy.js";
 import { AtAGlance } from "./pool.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { Tabs, useSection } from "./tabs.js";
+import { UsageByPerson } from "./usage.js";
 
 const SECTIONS = /** @type {const} */ ([
   "overview",
@@ -131,14 +132,15 @@ function Sections({ pool }) {
   const [selected, select] = useSection(SECTIONS);
   const policy = useFetch("v1/policy/settings", 0, selected);
   const membersDecide = policy.value?.settings["votes.members_decide"] === "on";
+  const atOnce = policy.value?.settings["pool.withdrawal_notice_seconds"] === "0";
   const content = {
     overview: [
       h(Checklist, { pool, revision: selected }),
       h(AtAGlance, { pool }),
       h(Findings, { pool }),
     ],
-    people: [h(Invitations, {}), h(Keys, { membersDecide })],
-    models: h(Models, { models: pool.models, membersDecide }),
+    people: [h(Invitations, {}), h(UsageByPerson, {}), h(Keys, { membersDecide })],
+    models: h(Models, { models: pool.models, membersDecide, atOnce }),
     machines: h(Workers, { pool, membersDecide }),
     settings: [h(PolicyEditor, { about: true }), h(PolicyEditor, { about: false })],
     backup: h(Backup, {}),

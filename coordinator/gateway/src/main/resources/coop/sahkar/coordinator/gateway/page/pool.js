@@ -14,6 +14,7 @@ import {
   formatTime,
   t,
 } from "./i18n.js";
+import { ModelLayout } from "./layout.js";
 import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 
@@ -40,6 +41,8 @@ import { Machines } from "./machines.js";
  * @property {number} wanted_context
  * @property {number} context_missing_bytes the memory missing for the wanted context
  * @property {Move | null} move the change of its placement that is under way
+ * @property {import("./layout.js").Layout | null} layout null unless every layer is served
+ * @property {string} file_problem what has happened to a file that is served in place
  * @property {number} block_count
  * @property {LayerRange[]} holders
  * @property {[number, number][]} checked the served layers that a witness has confirmed
@@ -53,6 +56,7 @@ import { Machines } from "./machines.js";
  * @property {number} coordinators
  * @property {boolean} led whether the coordinators have a leader
  * @property {boolean} certificates
+ * @property {boolean} home
  * @property {number} running
  * @property {number} waiting
  * @property {{ known: number, present: number, failing: number, unreachable: number,
@@ -178,10 +182,19 @@ function describeMove(move) {
   });
 }
 
-/** @param {{ model: Model }} props */
-function Layers({ model }) {
+/** @param {{ model: Model, home: boolean }} props */
+function Layers({ model, home }) {
   const explanation =
     model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation);
+  // One owner's machines do not check one another.
+  const checks = home && model.checked.length === 0 ? [] : checkMessages(model);
+  if (model.layout) {
+    return [
+      h(ModelLayout, { layout: model.layout }),
+      checks.map((message) => h("p", { key: message }, message)),
+      explanation,
+    ];
+  }
   if (!model.ready && !model.outage) {
     return explanation;
   }
@@ -198,9 +211,7 @@ function Layers({ model }) {
         (level) => [level, t(level)],
       ),
     }),
-    [...replicationMessages(model), ...checkMessages(model)].map((message) =>
-      h("p", { key: message }, message),
-    ),
+    [...replicationMessages(model), ...checks].map((message) => h("p", { key: message }, message)),
     explanation,
   ];
 }
@@ -222,7 +233,8 @@ function ModelCard({ model, pool }) {
     ),
     model.state === "on_demand"
       ? h("p", {}, t("loadsOnRequest", { size: formatMemory(model.needed_bytes) }))
-      : h(Layers, { model }),
+      : h(Layers, { model, home: pool.home }),
+    model.file_problem && h("p", { class: "caution", lang: "en" }, model.file_problem),
     model.context_missing_bytes > 0 && h("p", {}, describeReducedContext(model)),
     model.move && h("p", {}, describeMove(model.move)),
     model.state === "unavailable" && h(Absences, { machines: pool.absent }),
@@ -233,6 +245,9 @@ function ModelCard({ model, pool }) {
 
 /** @param {Pool} pool */
 function describeCoordinators(pool) {
+  if (pool.home) {
+    return t("homeCoordinator");
+  }
   if (!pool.led) {
     return t("leaderless");
   }

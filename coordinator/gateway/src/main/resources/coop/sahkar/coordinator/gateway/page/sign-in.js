@@ -210,6 +210,8 @@ export function DeviceLinkPage({ fragment, account, onClose }) {
       await submitAs(member, device, `remove-device ${link.id}`);
       signIn(await recoverApiKey(member, device));
       onClose();
+      history.replaceState(history.state, "", "./");
+      dispatchEvent(new PopStateEvent("popstate"));
     });
   return h(
     "main",

@@ -17,7 +17,16 @@ const TIMEOUT_MILLIS = 6 * 60 * 60 * 1000;
 
 const MAX_OUTPUT_TOKENS = 8192;
 
-/** @typedef {{ baseUrl: string, root: string, model: string, context: number, version: string }} Target */
+/**
+ * With less, an agent's own prompt and reserves leave so little that it fails or keeps compacting.
+ * @type {Record<string, number>}
+ */
+const MIN_AGENT_CONTEXT = { codex: 32_000, claude: 48_000, opencode: 32_000 };
+
+const KEYTOOL =
+  "keytool -importcert -cacerts -storepass changeit -noprompt -alias sahkar -file ca.pem";
+
+/** @typedef {{ baseUrl: string, root: string, model: string, context: number, vision: boolean, version: string }} Target */
 
 /** Leaves three quarters of a short context to the prompt. @param {number} context */
 function outputTokens(context) {
@@ -89,17 +98,22 @@ stream_idle_timeout_ms = ${TIMEOUT_MILLIS}`,
   claude: ({ root, model, context }) => `export ANTHROPIC_BASE_URL=${shellQuote(root)}
 export ANTHROPIC_AUTH_TOKEN="$${KEY_VARIABLE}"
 export ANTHROPIC_MODEL=${shellQuote(model)}
+export ANTHROPIC_DEFAULT_HAIKU_MODEL="$ANTHROPIC_MODEL"
+export ANTHROPIC_DEFAULT_SONNET_MODEL="$ANTHROPIC_MODEL"
+export ANTHROPIC_DEFAULT_OPUS_MODEL="$ANTHROPIC_MODEL"
 export CLAUDE_CODE_MAX_CONTEXT_TOKENS=${context}
 export CLAUDE_CODE_MAX_OUTPUT_TOKENS=${outputTokens(context)}
 export API_TIMEOUT_MS=${TIMEOUT_MILLIS}
+export CLAUDE_ASYNC_AGENT_STALL_TIMEOUT_MS=${TIMEOUT_MILLIS}
 export CLAUDE_STREAM_IDLE_TIMEOUT_MS=${TIMEOUT_MILLIS}
 claude`,
 
-  opencode: ({ baseUrl, model, context }) => {
+  opencode: ({ baseUrl, model, context, vision }) => {
+    const images = vision ? { modalities: { input: ["text", "image"], output: ["text"] } } : {};
     const sahkar = {
       npm: "@ai-sdk/openai-compatible",
       options: { baseURL: baseUrl, apiKey: `{env:${KEY_VARIABLE}}`, timeout: false },
-      models: { [model]: { limit: { context, output: outputTokens(context) } } },
+      models: { [model]: { limit: { context, output: outputTokens(context) }, ...images } },
     };
     const settings = { model: `sahkar/${model}`, provider: { sahkar } };
     return `// ~/.config/opencode/opencode.jsonc\n${JSON.stringify(settings, null, 2)}`;
@@ -113,7 +127,7 @@ export function Snippets({ about }) {
   const list = useFetch("v1/models").value;
   const certificate = useFetch(location.protocol === "https:" ? "health/certificate" : "").value;
   const installer = useFetch(client === "java" ? "v1/installer" : "").value;
-  /** @type {{ id: string, ready: boolean, encoder?: boolean, context_length: number }[]} */
+  /** @type {{ id: string, ready: boolean, encoder?: boolean, vision?: boolean, context_length: number }[]} */
   const models = (list?.data ?? []).filter((/** @type {any} */ entry) => !entry.encoder);
   const model =
     models.find((entry) => entry.id === chosen) ?? models.find((entry) => entry.ready) ?? models[0];
@@ -145,6 +159,17 @@ export function Snippets({ about }) {
           models.map(({ id }) => h("option", { key: id, value: id }, id)),
         ),
       ),
+    model &&
+      model.context_length < (MIN_AGENT_CONTEXT[client] ?? 0) &&
+      h(
+        "p",
+        { class: "caution" },
+        t("agentContextShort", {
+          agent: CLIENTS[client],
+          needed: MIN_AGENT_CONTEXT[client] ?? 0,
+          context: model.context_length,
+        }),
+      ),
     list &&
       h(Copyable, {
         id: "snippet",
@@ -154,6 +179,7 @@ export function Snippets({ about }) {
           root: baseUrl.replace(/\/v1$/, ""),
           model: model?.id ?? "MODEL",
           context: model?.context_length ?? 0,
+          vision: model?.vision ?? false,
           version: installer?.maven_version ?? "VERSION",
         }),
       }),
@@ -161,6 +187,7 @@ export function Snippets({ about }) {
     certificate?.trusted === false && [
       h("p", { class: "muted" }, t("privateCertificate")),
       h("button", { type: "button", onClick: saveCa }, t("downloadCa")),
+      client === "java" && h(Copyable, { label: t("keytool"), text: KEYTOOL }),
     ],
   );
 }

@@ -253,6 +253,10 @@ export const TEXTS = {
   figureTokens: ["Tokens in 24 hours", "24 घंटे में टोकन"],
   countOf: ["{count} of {total}", "{total} में से {count}"],
   noMachines: ["No machine is here yet.", "अभी कोई मशीन नहीं है।"],
+  homeCoordinator: [
+    "This home pool answers while the PC that runs “sahkar home” is on.",
+    "यह घरेलू पूल तब तक उत्तर देता है, जब तक “sahkar home” चलाने वाला PC चालू है।",
+  ],
   oneCoordinator: [
     "One coordinator keeps the records. While it is down, no new requests can start.",
     "एक समन्वयक सारा हिसाब रखता है। उसके न रहने पर कुछ नया शुरू नहीं हो सकता।",
@@ -363,6 +367,36 @@ export const TEXTS = {
     "हर लेयर कम से कम {count} मशीनों पर है: कोई एक जा सकती है।",
   ],
   withdrawn: ["It will be withdrawn on {when}.", "इसे {when} को हटाया जाएगा।"],
+  layout_whole: [
+    "Runs whole on {machines}, since a split would not be clearly faster; {needs}.",
+    "पूरा {machines} पर चलता है, क्योंकि बाँटने से ख़ास तेज़ नहीं होगा; {needs}।",
+  ],
+  layout_memory: [
+    "Split over {machines}, since it and its context fit on no single machine; {needs}.",
+    "{machines} में बँटा है, क्योंकि अपने संदर्भ के साथ किसी एक मशीन में नहीं समाता; {needs}।",
+  ],
+  layout_speed: [
+    "Split over {machines}, since one machine alone would not be faster; {needs}.",
+    "{machines} में बँटा है, क्योंकि अकेली मशीन इससे तेज़ नहीं होगी; {needs}।",
+  ],
+  layout_requested: [
+    "Split over {machines}, as its publisher asked; {needs}.",
+    "प्रकाशक के कहने पर {machines} में बँटा है; {needs}।",
+  ],
+  layout_moving: ["Runs on {machines} for now; {needs}.", "अभी {machines} पर चलता है; {needs}।"],
+  layoutNeeds: ["it stops without {machines}", "{machines} के बिना रुक जाता है"],
+  layoutNeedsNone: ["any one machine may leave", "कोई भी एक मशीन हट सकती है"],
+  layoutSpeed: [
+    "{speed} tokens/s: {compute} computing, {links} on links.",
+    "{speed} टोकन/सेकंड: गणना में {compute}, कनेक्शनों पर {links}।",
+  ],
+  layoutUnmeasured: [
+    "Speeds appear once these machines have answered.",
+    "इन मशीनों के उत्तर देने के बाद गति दिखेगी।",
+  ],
+  layoutStageTime: ["{time} per token", "{time} प्रति टोकन"],
+  layoutNext: ["Moving to", "नया बँटवारा"],
+  layoutSpares: ["Spares, which also share the requests", "अतिरिक्त प्रतियाँ, जो अनुरोध भी बाँटती हैं"],
   replicas0: ["on no machine", "किसी मशीन पर नहीं"],
   replicas1: ["on 1 machine", "1 मशीन पर"],
   replicas2: ["on 2 machines", "2 मशीनों पर"],
@@ -398,7 +432,7 @@ export const TEXTS = {
   linkKind_direct: ["direct", "सीधा"],
   linkKind_relayed: ["relayed", "रिले से"],
   linkKind_lan: ["local network", "स्थानीय नेटवर्क"],
-  linkKind_public: ["public address", "सार्वजनिक पता"],
+  linkKind_public: ["its own address", "उसका अपना पता"],
   linkKind_dial_back: ["dial-back", "डायल-बैक"],
   linkKind_hole_punch: ["hole punching", "होल पंचिंग"],
   linkKind_port_mapping: ["port mapping", "पोर्ट मैपिंग"],
@@ -473,6 +507,13 @@ export const TEXTS = {
   memory: ["Memory to lend", "देने के लिए मेमोरी"],
   pasteInTerminal: ["Paste into a terminal", "टर्मिनल में पेस्ट करें"],
   pasteInPowerShell: ["Paste into PowerShell", "PowerShell में पेस्ट करें"],
+  joinFromHost: [
+    "This PC runs the pool. Paste the command on another computer.",
+    "यह PC पूल चलाता है। कमांड किसी दूसरे कंप्यूटर पर चिपकाएँ।",
+  ],
+  installPlace: ["Where the computer is", "कंप्यूटर कहाँ है"],
+  installLan: ["In the pool’s home", "पूल वाले घर में"],
+  installElsewhere: ["Elsewhere", "कहीं और"],
   installCreate: ["Get an install command", "इंस्टॉल कमांड पाएँ"],
   installAnother: ["Get a command for another computer", "दूसरे कंप्यूटर के लिए कमांड पाएँ"],
   installValidity: [
@@ -570,8 +611,10 @@ export const TEXTS = {
   usage_tokens_this_minute: ["Tokens this minute", "इस मिनट के टोकन"],
   usage_requests_this_minute: ["Requests this minute", "इस मिनट के अनुरोध"],
   usage_sessions: ["Requests running", "चल रहे अनुरोध"],
+  noUsage: ["Nothing was used today.", "आज कोई उपयोग नहीं हुआ।"],
   apiKeys: ["API keys", "API कुंजियाँ"],
   created: ["Created", "कब बनी"],
+  keyOfDevice: ["a signed-in device", "साइन इन किया हुआ डिवाइस"],
   thisBrowser: ["this browser", "यह ब्राउज़र"],
   keyCreatedBy: ["created by {who}", "{who} ने बनाई"],
   keyCreatorUnknown: ["creator unknown", "बनाने वाला अज्ञात"],
@@ -774,6 +817,11 @@ export const TEXTS = {
   ],
   downloadCa: ["Download ca.pem", "ca.pem डाउनलोड करें"],
   example: ["Example", "उदाहरण"],
+  agentContextShort: [
+    "{agent} needs a context of about {needed} tokens, and this model has {context}, so it will fail or keep compacting. Choose another model, or raise it with “sahkar models context”.",
+    "{agent} को लगभग {needed} टोकन का संदर्भ चाहिए, और इस मॉडल में {context} हैं, इसलिए वह विफल होगा या बार-बार सारांश बनाएगा। दूसरा मॉडल चुनें, या “sahkar models context” से इसे बढ़ाएँ।",
+  ],
+  keytool: ["For Maven; it may need an administrator", "Maven के लिए; व्यवस्थापक की ज़रूरत पड़ सकती है"],
   privateCertificate: [
     "This pool has no public certificate, so clients need its ca.pem. Set SSL_CERT_FILE to that file for curl, Python, Codex and the Java library, and NODE_EXTRA_CA_CERTS for Claude Code and opencode. Maven needs it in Java’s trust store.",
     "इस पूल का प्रमाणपत्र सार्वजनिक नहीं है, इसलिए क्लाइंट को इसकी ca.pem चाहिए। curl, Python, Codex और Java लाइब्रेरी के लिए वह फ़ाइल SSL_CERT_FILE में दें, और Claude Code तथा opencode के लिए NODE_EXTRA_CA_CERTS में। Maven के लिए उसे Java के ट्रस्ट स्टोर में जोड़ें।",
@@ -787,6 +835,10 @@ export const TEXTS = {
   invitationDays: ["Valid for (days)", "कितने दिन मान्य"],
   invitationUses: ["Number of people", "कितने लोगों के लिए"],
   invitationNew: ["Create an invitation", "निमंत्रण बनाएँ"],
+  invitationWarning: [
+    "Their browser first warns “Your connection is not private”, since this pool makes its own certificate.",
+    "उनका ब्राउज़र पहले “Your connection is not private” की चेतावनी देगा, क्योंकि यह पूल अपना प्रमाणपत्र ख़ुद बनाता है।",
+  ],
   invitationCreated: [
     "Send this link privately, or let the person scan the code. It is shown only now, and is valid until {when}.",
     "यह लिंक निजी तौर पर भेजें, या कोड स्कैन करवाएँ। यह केवल अभी दिखेगा, और {when} तक मान्य है।",
@@ -1234,6 +1286,10 @@ export const TEXTS = {
   checkMachine: ["Lend a machine", "एक मशीन जोड़ें"],
   checkModel: ["Publish a model that fits", "ऐसा मॉडल प्रकाशित करें जो चल सके"],
   checkInvite: ["Invite a member", "किसी सदस्य को आमंत्रित करें"],
+  checkSecondPc: [
+    "Add a second machine, for larger models or more speed",
+    "बड़े मॉडल या ज़्यादा गति के लिए दूसरी मशीन जोड़ें",
+  ],
   checkSpare: [
     "Add a second machine, so that one may be switched off",
     "दूसरी मशीन जोड़ें, ताकि एक बंद की जा सके",
@@ -1437,8 +1493,8 @@ export const TEXTS = {
     "या सूची में से समन्वयक वाली मशीन की कोई फ़ाइल चुनें।",
   ],
   publishNoFiles: [
-    "A coordinator that is started with --publish-from FOLDER offers the files there, too.",
-    "--publish-from FOLDER के साथ शुरू किया गया समन्वयक उस फ़ोल्डर की फ़ाइलें भी दिखाता है।",
+    "A pool that is started with --publish-from FOLDER offers the files there, too.",
+    "--publish-from FOLDER के साथ शुरू किया गया पूल उस फ़ोल्डर की फ़ाइलें भी दिखाता है।",
   ],
   publishSubmit: ["Publish", "प्रकाशित करें"],
   publishStopNamed: ["Stop publishing {model}", "{model} का प्रकाशन रोकें"],
@@ -1454,6 +1510,12 @@ export const TEXTS = {
   publish_stopped: ["Stopped by you.", "आपने रोक दिया।"],
   withdraw: ["Withdraw", "हटाएँ"],
   withdrawNamed: ["Withdraw {model}", "{model} हटाएँ"],
+  removeModel: ["Remove", "हटाएँ"],
+  removeModelNamed: ["Remove {model}", "{model} हटाएँ"],
+  removeModelWarning: [
+    "Every machine deletes its layers at once.",
+    "हर मशीन इसकी परतें तुरंत मिटा देगी।",
+  ],
   cancelWithdrawal: ["Keep it after all", "रहने दें"],
   exclude: ["Exclude", "बाहर रखें"],
   excludeNamed: ["Exclude {who}", "{who} को बाहर रखें"],

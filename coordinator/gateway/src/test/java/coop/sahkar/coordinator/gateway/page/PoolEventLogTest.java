@@ -81,14 +81,17 @@ class PoolEventLogTest {
     }
 
     @Test
-    void aSupersededRepairIsNotRecordedAsBrokenOff() {
+    void aLostResponseIsRecordedBesideARepairedOne() {
         log.update(repairs(), 0);
         log.update(
                 repairs(
                         repair(RepairStage.REPAIR_STAGE_FINISHED, 2, "b"),
                         repair(RepairStage.REPAIR_STAGE_FAILED, 1, "a")),
                 1);
-        assertThat(log.events()).containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
+        assertThat(log.events())
+                .containsExactly(
+                        new Event(1, EventType.REPAIRED, List.of("b"), 1),
+                        new Event(1, EventType.BROKEN_OFF, List.of("a"), 1));
     }
 
     private static RepairStatus.Builder repair(RepairStage stage, int epoch, String lost) {

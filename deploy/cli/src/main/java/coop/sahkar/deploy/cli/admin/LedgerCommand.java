@@ -117,7 +117,12 @@ public final class LedgerCommand extends Subcommand {
             throw new CommandFailure(ExitCode.USAGE, "'sahkar ledger balances' takes no name.");
         }
         LedgerSnapshot ledger = read("", false);
-        output.print(out(), () -> LedgerReport.fields(ledger), () -> LedgerReport.balances(ledger));
+        output.print(
+                out(),
+                () -> LedgerReport.fields(ledger),
+                () ->
+                        LedgerReport.balances(
+                                ledger, new MemberAccess(pool, key.value()).machineNames()));
         return verifyZeroSum(ledger);
     }
 

@@ -11,6 +11,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.UnaryOperator;
 
 /**
  * Formats the ledger as tables, CSV and JSON. Amounts are whole micro-credits; tables show credits.
@@ -28,7 +29,7 @@ final class LedgerReport {
         return (micros < 0 ? "-" : "") + whole + "." + digits;
     }
 
-    static String balances(LedgerSnapshot ledger) {
+    static String balances(LedgerSnapshot ledger, UnaryOperator<String> names) {
         LedgerHead head = ledger.head();
         if (ledger.accounts().isEmpty()) {
             return "Nothing has been earned or spent yet. New usage is posted within %d s.\n"
@@ -44,7 +45,8 @@ final class LedgerReport {
                     account.getWeight(),
                     account.getWorkersCount() == 0
                             ? "-"
-                            : String.join(" ", account.getWorkersList()));
+                            : String.join(
+                                    " ", account.getWorkersList().stream().map(names).toList()));
         }
         return table
                 + "\n%d accounts, %s credits earned and as many spent; all balances together %s.\n"

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.admin;
 import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.Release;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.model.capacity.ModelLayouts;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.Moves;
 import coop.sahkar.model.capacity.Outages;
@@ -33,6 +34,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.ToLongFunction;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 
 /** Formats a pool's full status as tables. {@link StatusSummary} is the short form. */
@@ -98,9 +100,16 @@ public final class StatusReport {
         for (WorkerStatus worker : status.getWorkersList()) {
             rows(worker).forEach(row -> addRow(table, row));
             String id = Outages.name(worker);
+            boolean current = worker.getHello().getSoftware().equals(status.getSoftware());
             for (Capability c : Capabilities.named(worker.getMissingCapabilitiesList())) {
                 lacking.add(
-                        "%s lacks support for %s; %s".formatted(id, c.description(), c.remedy()));
+                        "%s lacks support for %s; %s"
+                                .formatted(
+                                        id,
+                                        c.description(),
+                                        current
+                                                ? c.remedy().replace("upgrade it, and ", "")
+                                                : c.remedy()));
             }
         }
         return table + owners(status) + lines(lacking) + lines(workerProblems(status));
@@ -189,10 +198,15 @@ public final class StatusReport {
                 : "quarantined";
     }
 
-    /** Says for each served model which layers witnesses have confirmed, and which never. */
+    /**
+     * Says for each served model which layers witnesses have confirmed, and which never. One
+     * owner's machines do not check one another, so a home pool may have no checks.
+     */
     public static List<String> checkedLayers(PoolStatus status) {
         return status.getModelsList().stream()
-                .filter(model -> model.getCheckedCount() + model.getUncheckedCount() > 0)
+                .filter(model ->
+                        model.getCheckedCount() > 0
+                                || (model.getUncheckedCount() > 0 && !status.getHome()))
                 .map(model ->
                         "%s: layers checked by a witness: %s; never: %s"
                                 .formatted(
@@ -274,7 +288,10 @@ public final class StatusReport {
         return switch (worker.getReach()) {
             case REACH_STATE_DIRECT -> "directly";
             case REACH_STATE_TESTING -> "probing";
-            case REACH_STATE_RELAYED -> "relay, " + ByteSizes.format(worker.getRelayedBytes());
+            case REACH_STATE_RELAYED ->
+                    LinkKinds.areAllDirect(worker)
+                            ? "direct links"
+                            : "relay, " + ByteSizes.format(worker.getRelayedBytes());
             case REACH_STATE_UNREACHABLE -> "not";
             case REACH_STATE_UNSPECIFIED, UNRECOGNIZED -> "-";
         };
@@ -292,6 +309,7 @@ public final class StatusReport {
         }
         List<String> problems = modelProblems(status);
         problems.addAll(moves(status));
+        problems.addAll(layouts(status));
         return modelTable(status.getModelsList())
                 + (problems.isEmpty() ? "" : "\n" + lines(problems));
     }
@@ -356,6 +374,18 @@ public final class StatusReport {
                     .ifPresent(move -> lines.add(modelName(model.getModelId()) + ": " + move));
         }
         return lines;
+    }
+
+    /** Describes which machines serve each model, and why. */
+    static List<String> layouts(PoolStatus status) {
+        UnaryOperator<String> names = Outages.names(status);
+        return status.getModelsList().stream()
+                .filter(ModelCoverage::hasLayout)
+                .map(model ->
+                        label(model.getModelId(), model.getNameIsTaken())
+                                + ": "
+                                + ModelLayouts.describe(model.getLayout(), names))
+                .toList();
     }
 
     private static String prefixCache(PoolStatus status) {

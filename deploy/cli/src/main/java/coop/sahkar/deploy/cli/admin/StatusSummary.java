@@ -44,8 +44,13 @@ final class StatusSummary {
                 status.getWorkersList().stream().filter(WorkerStatus::getPresent).toList();
         long lentBytes = online.stream().mapToLong(PoolCapacity::lentBytes).sum();
         return line(
-                        "coordinator %s (%s), leader %s"
-                                .formatted(status.getCoordinatorId(), status.getSoftware(), leader))
+                        status.getHome()
+                                ? "home pool (sahkar %s)".formatted(status.getSoftware())
+                                : "coordinator %s (%s), leader %s"
+                                        .formatted(
+                                                status.getCoordinatorId(),
+                                                status.getSoftware(),
+                                                leader))
                 + line(
                         "workers: %d of %d online, %s; requests: %d running, %d waiting"
                                 .formatted(
@@ -120,8 +125,8 @@ final class StatusSummary {
     }
 
     /**
-     * Prints whole messages while they fit; only the first one is ever truncated. The checked
-     * layers take the lines that are left.
+     * Prints whole messages while they fit; only the first one is ever truncated. The layouts and
+     * the checked layers take the lines that are left.
      */
     private static String problems(PoolStatus status) {
         List<String> problems = new ArrayList<>(StatusReport.modelProblems(status));
@@ -136,6 +141,12 @@ final class StatusSummary {
             }
             lines.addAll(wrapped);
             shown++;
+        }
+        for (String layout : StatusReport.layouts(status)) {
+            if (shown == problems.size()
+                    && lines.size() + wrap(layout).size() <= MAX_PROBLEM_LINES) {
+                lines.addAll(wrap(layout));
+            }
         }
         StatusReport.checkedLayers(status).stream()
                 .limit(shown < problems.size() ? 0 : MAX_PROBLEM_LINES - lines.size())

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli.connect;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Endpoint;
@@ -102,8 +103,11 @@ public final class ConnectionDiagnosis {
                     "No coordinator answers at %s: nothing listens there; %s, or name another with --coordinator.%s"
                             .formatted(
                                     address,
-                                    Advice.START_COORDINATOR.text(),
-                                    Endpoint.isLoopbackLiteral(address.toString())
+                                    (isHome(address) ? Advice.START_HOME : Advice.START_COORDINATOR)
+                                            .text(),
+                                    isHome(address)
+                                                    || Endpoint.isLoopbackLiteral(
+                                                            address.toString())
                                             ? ""
                                             : " If it runs, it may serve only its own machine: "
                                                     + Advice.OPEN_LOCAL_POOL.text()
@@ -134,6 +138,13 @@ public final class ConnectionDiagnosis {
                                     .formatted(address)
                             : plaintextUnavailable(address, probe, serverMessage);
         };
+    }
+
+    private static boolean isHome(CoordinatorAddress address) {
+        return address.port() == HomeFolder.DEFAULT_PORT
+                || (Endpoint.isLoopbackLiteral(address.toString())
+                        && HomeFolder.isHome(
+                                XdgFolders.data(System.getenv()).resolve("coordinator")));
     }
 
     static String stalled(String address) {

@@ -1,9 +1,11 @@
 package coop.sahkar.deploy.cli.connect;
 
 import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.Optional;
+import java.util.function.UnaryOperator;
 
 /**
  * Reads what a pool shows to members only. It presents the API key, and the certificate of a local
@@ -37,5 +39,14 @@ public record MemberAccess(PoolOptions pool, String key) {
                 .filter(_ ->
                         PoolCalls.status(pool.addresses(), pool.transport(), key).getAnonymized())
                 .orElseGet(pool::transport);
+    }
+
+    /** Returns machines' names for their workers' ids; the ids themselves if the pool is down. */
+    public UnaryOperator<String> machineNames() {
+        try {
+            return Outages.names(status());
+        } catch (CommandFailure _) {
+            return UnaryOperator.identity();
+        }
     }
 }

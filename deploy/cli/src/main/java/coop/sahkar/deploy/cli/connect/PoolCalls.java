@@ -90,8 +90,8 @@ public final class PoolCalls {
     }
 
     /**
-     * The model to use when none was named: the only name, else the alias {@code default}, else the
-     * only model that is ready.
+     * The model to use when none was named: the only name, else the alias {@code default}, else a
+     * home pool's latest model, else the only model that is ready.
      */
     public static String defaultModel(InferenceClient client, PoolOptions pool) {
         List<ModelInfo> models = client.models();
@@ -107,10 +107,12 @@ public final class PoolCalls {
         if (models.stream().map(ModelInfo::name).distinct().count() == 1) {
             return models.getFirst().name();
         }
-        if (status(pool.addresses(), pool.transport())
-                .getAliasesList()
-                .contains(ModelNames.DEFAULT_ALIAS)) {
+        PoolStatus status = status(pool.addresses(), pool.transport());
+        if (status.getAliasesList().contains(ModelNames.DEFAULT_ALIAS)) {
             return ModelNames.DEFAULT_ALIAS;
+        }
+        if (!status.getDefaultModel().isEmpty()) {
+            return status.getDefaultModel();
         }
         if (ready.size() == 1) {
             return ready.getFirst().id();

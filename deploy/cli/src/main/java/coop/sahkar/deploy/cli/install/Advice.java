@@ -27,10 +27,12 @@ public enum Advice {
               sahkar chat\
             """),
     START_COORDINATOR("start it ('sahkar coordinator')", "ask the pool's operator to start it"),
+    START_HOME("start it ('sahkar home' on its PC)", "ask the pool's operator to start it"),
     OPEN_LOCAL_POOL(
             "stop it, and run 'sahkar home' there", "ask the pool's operator to open it to others"),
     START_REMOTE_COORDINATOR(
-            "sahkar coordinator, on its machine", "ask the pool's operator to start it"),
+            "sahkar coordinator, on its machine; for a home pool, sahkar home",
+            "ask the pool's operator to start it"),
     CHECK_MAJORITY(
             "check with 'sahkar coordinator status' whether it reaches a majority",
             "ask the pool's operator whether it reaches a majority"),

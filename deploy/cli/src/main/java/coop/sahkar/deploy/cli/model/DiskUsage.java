@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 
 /** The disk space that each model takes on each machine, for {@code sahkar models disk}. */
@@ -29,8 +30,9 @@ final class DiskUsage {
     /** Takes the copies of unpublished models from this machine's {@code copiesFolder}. */
     DiskUsage(PoolStatus status, Path copiesFolder) {
         this.status = status;
+        UnaryOperator<String> names = Outages.names(status);
         for (WorkerStatus worker : status.getWorkersList()) {
-            String name = Outages.name(status, worker.getHello().getWorkerId());
+            String name = names.apply(worker.getHello().getWorkerId());
             new TreeMap<>(worker.getStoredBytesMap())
                     .forEach((id, bytes) -> rows.add(new Row(name, id, "layers", bytes)));
             if (!worker.getPresent()) {

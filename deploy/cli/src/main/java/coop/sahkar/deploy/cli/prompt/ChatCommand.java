@@ -8,6 +8,7 @@ import coop.sahkar.deploy.chat.ChatLoop;
 import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.chat.Conversation;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
+import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.model.ModelOption;
@@ -93,8 +94,9 @@ public final class ChatCommand extends Subcommand {
         }
     }
 
-    private static int runInteractive(Conversation conversation) throws IOException {
-        ChatLoop loop = new ChatLoop(conversation, HistoryFile.prepare(System.getenv()));
+    private int runInteractive(Conversation conversation) throws IOException {
+        ChatLoop loop =
+                new ChatLoop(conversation, HistoryFile.prepare(System.getenv()), this::formatStats);
         return switch (loop.run()) {
             case DONE -> ExitCode.OK;
             case INTERRUPTED -> ExitCode.INTERRUPTED;
@@ -104,8 +106,13 @@ public final class ChatCommand extends Subcommand {
     private int printCompletion(Conversation conversation, String message) {
         Completion completion = conversation.askAndPrint(message, out(), err());
         if (stats) {
-            note(CompletionStats.format(completion));
+            note(formatStats(completion));
         }
         return ExitCode.OK;
+    }
+
+    private String formatStats(Completion completion) {
+        return CompletionStats.format(
+                completion, new MemberAccess(pool, key.value()).machineNames());
     }
 }

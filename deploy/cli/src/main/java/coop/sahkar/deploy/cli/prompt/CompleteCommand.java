@@ -7,6 +7,7 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
+import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.model.ModelOption;
 import coop.sahkar.deploy.cli.support.Json;
@@ -73,7 +74,9 @@ public final class CompleteCommand extends Subcommand {
             }
             out().flush();
             if (stats) {
-                note(CompletionStats.format(completion));
+                note(
+                        CompletionStats.format(
+                                completion, new MemberAccess(pool, key.value()).machineNames()));
             }
         }
         return ExitCode.OK;

@@ -161,7 +161,11 @@ final class WorkerConsole implements WorkerListener {
     public void onAttached(String coordinator, String coordinatorId) {
         connections.onAttached(coordinator);
         problems.resolve(Problems.Kind.CONNECTION);
-        output.accept("Attached to coordinator %s at %s".formatted(coordinatorId, coordinator));
+        output.accept(
+                "Attached to coordinator%s at %s"
+                        .formatted(
+                                coordinatorId.equals("coordinator") ? "" : " " + coordinatorId,
+                                coordinator));
     }
 
     @Override
@@ -179,8 +183,11 @@ final class WorkerConsole implements WorkerListener {
 
     @Override
     public void onRelayed(String coordinator, String reason) {
+        if (Endpoint.isLoopbackLiteral(coordinator) && Endpoint.isLoopbackLiteral(endpoint)) {
+            return; // A relay on this machine is no detour.
+        }
         printThrottled(
-                "Others reach this worker through %s: %s. That is slower; %s"
+                "Others reach this worker through %s: %s. That is slower, unless they find a direct link; %s"
                         .formatted(
                                 coordinator,
                                 NetworkErrors.rewrite(reason),
@@ -190,7 +197,7 @@ final class WorkerConsole implements WorkerListener {
     /** Explains how to let peers connect without the relay. */
     private String directConnectionHint(String coordinator) {
         return Endpoint.isLoopbackLiteral(endpoint)
-                ? "--listen %s:7400 may allow direct connections, behind NAT only with --advertise and a forwarded port"
+                ? "'sahkar worker --listen %s:7400' may allow direct connections, behind NAT only with --advertise and a forwarded port"
                         .formatted(
                                 Endpoint.localAddressFacing(
                                         CoordinatorAddressParser.parse(coordinator)))

@@ -195,7 +195,7 @@ public final class DemoCommand extends Subcommand {
     }
 
     private int printCompletion(Conversation conversation, String promptText) {
-        note(CompletionStats.format(conversation.askAndPrint(promptText, out(), err())));
+        note(CompletionStats.format(conversation.askAndPrint(promptText, out(), err()), id -> id));
         return ExitCode.OK;
     }
 
@@ -219,7 +219,11 @@ public final class DemoCommand extends Subcommand {
             lifetime.await();
             return ExitCode.OK;
         }
-        ChatLoop loop = new ChatLoop(conversation, HistoryFile.prepare(System.getenv()));
+        ChatLoop loop =
+                new ChatLoop(
+                        conversation,
+                        HistoryFile.prepare(System.getenv()),
+                        last -> CompletionStats.format(last, id -> id));
         return switch (loop.run()) {
             case DONE -> ExitCode.OK;
             case INTERRUPTED -> ExitCode.INTERRUPTED;
