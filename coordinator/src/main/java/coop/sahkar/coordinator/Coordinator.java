@@ -502,6 +502,13 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         statusView.setHome(workerId);
     }
 
+    /** Announces a new address while the coordinator runs; see {@link #announce}. */
+    public void moveTo(String gateway, SortedMap<String, String> settings) {
+        gateways.moveTo(gateway);
+        announce(gateway, true, settings);
+        workerControl.requestSend();
+    }
+
     /** The replicated state. */
     public PoolView pool() {
         return log;

@@ -17,6 +17,7 @@ public final class GatewayAddresses implements Supplier<List<String>> {
     private final List<String> configured;
     private final PoolView pool;
     private volatile String boundAddress = "";
+    private volatile String movedAddress = "";
 
     /**
      * Creates the supplier.
@@ -34,6 +35,13 @@ public final class GatewayAddresses implements Supplier<List<String>> {
     /** Records the gateway's address once it is listening. */
     public void setBoundAddress(String gateway) {
         boundAddress = gateway;
+    }
+
+    /**
+     * Replaces the configured addresses. The relay keeps its old one, which workers use as a name.
+     */
+    public void moveTo(String gateway) {
+        movedAddress = gateway;
     }
 
     /** Returns this coordinator's first address; empty while it is unknown. */
@@ -58,7 +66,8 @@ public final class GatewayAddresses implements Supplier<List<String>> {
 
     @Override
     public List<String> get() {
-        Set<String> all = new LinkedHashSet<>(configured);
+        Set<String> all =
+                new LinkedHashSet<>(movedAddress.isEmpty() ? configured : List.of(movedAddress));
         if (all.isEmpty() && !boundAddress.isEmpty()) {
             all.add(boundAddress);
         }

@@ -70,7 +70,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
     private static final int MAX_QUEUED_CALLS = 64;
 
     private static final int QUEUE_TIMEOUT_MILLIS = 5_000;
-    static final int MAX_HOSTS = 16;
+    static final int MAX_HOSTS = 32;
     private static final int MAX_HOST_CHARS = 253;
     private static final int MAX_TOKEN_MINUTES = 60 * 24 * 30;
     private static final int KEY_BITS = 256;

@@ -301,7 +301,8 @@ final class ReplicaPlanner {
         ModelAllocation model = shard.model();
         capacities.beforeRemove(shard);
         model.remove(shard);
-        SpanCapacities.Entry bottleneck = bottleneckFor(shard.worker(), remainingCapacity / MIN_REMAINING_RATIO);
+        SpanCapacities.Entry bottleneck =
+                bottleneckFor(shard.worker(), remainingCapacity / MIN_REMAINING_RATIO);
         boolean worthMoving =
                 bottleneck != null
                         && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity();

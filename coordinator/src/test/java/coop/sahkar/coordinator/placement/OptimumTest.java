@@ -1,8 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
-import org.junit.jupiter.api.Test;
-import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
@@ -16,6 +15,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -26,7 +26,7 @@ class OptimumTest {
     private static final long MB = 1_000_000;
     private static final int KV = 256;
     private static final int CAMPAIGN_SEEDS = 300;
-private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? CAMPAIGN_SEEDS : 20;
+    private static final int SEEDS = Boolean.getBoolean("sahkar.campaign") ? CAMPAIGN_SEEDS : 20;
     private static final int MAX_STEPS = 8;
 
     private static final double MIN_SHARE = 0.9;

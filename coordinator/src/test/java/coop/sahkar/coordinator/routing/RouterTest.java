@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.routing;
 
-import java.util.TreeSet;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.cost.StageTime;
@@ -11,6 +10,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -281,7 +281,6 @@ class RouterTest {
                 .isEqualTo(expected);
     }
 
-
     @ParameterizedTest
     @CsvSource({"50, 1", "4000, 2"})
     void aShortChatStaysOnAWorkerThatHoldsBothHalves(int promptTokens, int workers) {
@@ -291,9 +290,16 @@ class RouterTest {
             offers.add(new StageOffer(id, id + ":1", new Span(0, 2), half, 64, 64, 0, 0));
             offers.add(new StageOffer(id, id + ":1", new Span(2, 4), half, 64, 64, 0, 0));
         }
-        RouteCriteria terms = RouteCriteria.capacityOnly(1).withPrompt(promptTokens, 4096).withMultiStage(new TreeSet<>(List.of("a", "b")));
+        RouteCriteria terms =
+                RouteCriteria.capacityOnly(1)
+                        .withPrompt(promptTokens, 4096)
+                        .withMultiStage(new TreeSet<>(List.of("a", "b")));
         Router.Route split = Router.route(4, offers, terms, (_, _) -> 300).orElseThrow();
 
-        assertThat(Router.orOneWorker(split, offers, terms).stages().stream().map(StageOffer::workerId).distinct()).hasSize(workers);
+        assertThat(
+                        Router.orOneWorker(split, offers, terms).stages().stream()
+                                .map(StageOffer::workerId)
+                                .distinct())
+                .hasSize(workers);
     }
 }

@@ -8,6 +8,7 @@ import coop.sahkar.deploy.e2e.TestInternet.Machine;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Stream;
@@ -22,6 +23,7 @@ import tools.jackson.databind.json.JsonMapper;
 @SystemStage
 class HomePoolIT {
     private static final String LINK = "https://\\S+/invite#[\\w.-]+";
+    private static final String LOCAL = "http://127.0.0.1:7311";
     private static final String QUESTION = "What is a worker?";
     private static final String TUNNEL = TestInternet.FIRST_PUBLIC_ADDRESS + ":40123";
 
@@ -64,14 +66,73 @@ class HomePoolIT {
         internet.setHomeAddress("desktop", "192.168.1.77");
         awaitOutput(home, "ready at https://192.168.1.77:7313");
         assertThat(laptop.run(PublicPool.JAVA_HOME, installed, "models")).contains("sahkar-tiny");
-        awaitOutput(worker, "Attached to coordinator coordinator at 192.168.1.77:7313");
+        awaitOutput(worker, "Attached to coordinator at 192.168.1.77:7313");
         assertThat(laptop.run(PublicPool.JAVA_HOME, installed, "chat", QUESTION))
                 .containsIgnoringCase("worker");
         assertThat(laptop.run(PublicPool.JAVA_HOME, installed, "upgrade"))
                 .contains("nothing to upgrade");
+        desktop.succeed("publish", Distribution.bundledModel(), "--name=second", "--min-stages=2");
+        awaitOutput(worker, "Serving second");
         assertThat(home.output().lines().filter(line -> line.startsWith("Attached")))
                 .isNotEmpty()
                 .allMatch(line -> line.endsWith("127.0.0.1:7313"));
+    }
+
+    @Test
+    void noResponseFailsWhileModelsCablesAddressesAndMachinesChange() throws Exception {
+        Machine desktop = internet.addHome("desktop");
+        Machine laptop = internet.addNeighbour(desktop, "laptop");
+        internet.configure("desktop", "ip addr flush dev eth0");
+        Node home = desktop.sahkar("home", Distribution.bundledModel());
+        awaitOutput(home, "Chat at");
+        internet.setHomeAddress("desktop", "192.168.1.10");
+        awaitOutput(home, "For Windows");
+        Node worker = laptop.start(PublicPool.JAVA_HOME, "sh", "-c", find("SAHKAR_JOIN=.*", home));
+        awaitOutput(worker, "Serving");
+        desktop.succeed("publish", Distribution.bundledModel(), "--name=second", "--min-stages=2");
+        assertThat(desktop.succeed("chat", "--stats", QUESTION))
+                .contains("desktop (layer", "laptop (layer");
+        assertThat(desktop.succeed("status", "-v"))
+                .contains(
+                        "second: Split over",
+                        "sahkar-tiny-q8_0: Runs whole on",
+                        "it stops without desktop");
+        Node client = requestWithoutPause(desktop, home);
+
+        assertThat(desktop.succeed("models", "rm", "sahkar-tiny-q8_0")).contains("Removed");
+        for (Machine machine : List.of(desktop, laptop)) {
+            await().untilAsserted(() ->
+                    assertThat(
+                                    machine.home()
+                                            .resolve(".local/share/sahkar/worker/shards")
+                                            .toFile()
+                                            .list())
+                            .singleElement()
+                            .asString()
+                            .startsWith("second@"));
+        }
+        assertThat(desktop.succeed("models", "disk"))
+                .contains("laptop", "served in place")
+                .doesNotContain("copy");
+
+        plugInACable(desktop);
+        assertThat(home.output()).doesNotContain("192.168.2.10");
+        internet.configure("desktop", "ip link del cable");
+        internet.setHomeAddress("desktop", "192.168.1.77");
+        awaitOutput(worker, "Attached to coordinator at 192.168.1.77:7313");
+        await().untilAsserted(() ->
+                assertThat(desktop.succeed("chat", "--stats", QUESTION)).contains("laptop (layer"));
+        internet.configure("laptop", "ip link set eth0 down");
+        long responses = client.output().lines().count();
+        await().until(() -> client.output().lines().count() > responses + 2);
+        List<String> complete = client.output().lines().toList();
+        assertThat(complete.subList(0, complete.size() - 1))
+                .allMatch(line -> line.contains("\"completion_tokens\":200"));
+        stop(client);
+
+        kill(home, "coordinator");
+        awaitOutput(home, "The coordinator runs again");
+        assertThat(desktop.succeed("chat", QUESTION)).containsIgnoringCase("worker");
     }
 
     @Test
@@ -99,7 +160,7 @@ class HomePoolIT {
         Node home = desktop.sahkar("home", "--public", TestInternet.FIRST_PUBLIC_ADDRESS);
         awaitOutput(home, "Serving");
         assertThat(desktop.succeed("models")).contains("sahkar-tiny");
-        killWorker(home);
+        kill(home, "worker");
         awaitOutput(home, "worker failed with exit code 137, and restarts in 10 s");
         await().untilAsserted(() ->
                 assertThat(home.output()).containsSubsequence("restarts in", "Serving"));
@@ -113,16 +174,24 @@ class HomePoolIT {
                 .contains("Friends can reach this pool:")
                 .doesNotContain("does not respond");
 
+        laptop.run(PublicPool.JAVA_HOME, "sh", "-c", find("SAHKAR_JOIN=.*", home) + " --no-start");
+        assertThat(
+                        laptop.run(
+                                PublicPool.JAVA_HOME,
+                                laptop.home().resolve(".local/bin/sahkar"),
+                                "upgrade"))
+                .contains("nothing to upgrade");
         laptop.succeed("join", link(desktop), "--name", "chen");
-        awaitOutput(
-                laptop.sahkar("worker"),
-                "Attached to coordinator coordinator at 192.168.1.10:7313");
+        awaitOutput(laptop.sahkar("worker"), "Attached to coordinator at 192.168.1.10:7313");
 
         List<ProcessHandle> children =
                 ProcessHandle.of(home.pid()).orElseThrow().descendants().toList();
         stop(home);
         assertThat(children).hasSizeGreaterThanOrEqualTo(2).noneMatch(ProcessHandle::isAlive);
-        awaitOutput(desktop.sahkar("home", "--no-worker"), "ready at " + PublicPool.URL);
+        Node withoutWorker = desktop.sahkar("home", "--no-worker");
+        awaitOutput(withoutWorker, "ready at " + PublicPool.URL);
+        stop(withoutWorker);
+        awaitOutput(desktop.sahkar("home"), "'sahkar home --lend'");
     }
 
     @Test
@@ -182,6 +251,67 @@ class HomePoolIT {
     }
 
     @Test
+    void thePastedLineMovesARunningWorkerToTheNewPort() throws Exception {
+        Machine founder = internet.addServer("asha", "unused.test", 40123);
+        internet.configure("asha", "iptables -A INPUT -p tcp --dport 40200 -j ACCEPT");
+        Machine friend = internet.addHome("bela");
+        Node home = founder.sahkar("home", "--no-worker", "--port", "40123");
+        awaitOutput(home, "In another terminal");
+        friend.succeed("join", find(LINK, home), "--name", "bela");
+        Node worker = friend.start(PublicPool.JAVA_HOME, "sh", "-c", find("SAHKAR_JOIN=.*", home));
+        awaitOutput(worker, "Attached");
+        stop(home);
+
+        home = founder.sahkar("home", "--port", "40200");
+        awaitOutput(home, "In another terminal");
+        friend.run(PublicPool.JAVA_HOME, "sh", "-c", find("SAHKAR_JOIN=.*", home));
+
+        awaitOutput(
+                worker,
+                "Attached to coordinator at " + TestInternet.FIRST_PUBLIC_ADDRESS + ":40200");
+        assertThat(friend.succeed("status")).contains("1 of 1 online");
+    }
+
+    @Test
+    void anInterruptedModelIsResumedAndAChangedFileIsReportedAndReplaced() throws Exception {
+        Machine desktop = internet.addHome("desktop");
+        Path file = Files.copy(Distribution.bundledModel(), desktop.home().resolve("first.gguf"));
+        Node home = desktop.sahkar("home", file, "--no-worker");
+        awaitOutput(home, "Published as");
+        stop(home);
+        home = desktop.sahkar("home", "--lend", "--ollama", "yes");
+        awaitOutput(home, "Chat at");
+        assertThat(home.output())
+                .contains("Resuming " + file)
+                .doesNotContain("/invite#", "Start one with");
+        assertThat(desktop.run("curl", "-s", LOCAL + "/api/tags")).contains("first:latest");
+        assertThat(
+                        List.of(
+                                desktop.run(
+                                        "curl",
+                                        "-s",
+                                        "-H",
+                                        "Origin: https://site.test",
+                                        LOCAL + "/api/tags"),
+                                desktop.run("curl", "-sk", "https://127.0.0.1:7313/api/tags"),
+                                desktop.run("curl", "-s", LOCAL + "/v1/models")))
+                .allMatch(reply -> reply.contains("API key"));
+
+        byte[] corrected = Files.readAllBytes(file);
+        corrected[corrected.length - 100] ^= 1;
+        Files.write(file, corrected);
+        awaitOutput(home, "first.gguf has changed");
+        assertThat(desktop.succeed("status", "-v")).contains("first.gguf has changed");
+        assertThat(desktop.succeed("chat", QUESTION)).containsIgnoringCase("worker");
+        stop(home);
+        awaitOutput(desktop.sahkar("chat", QUESTION), "'sahkar home'");
+
+        awaitOutput(desktop.sahkar("home", file), "Chat at");
+        assertThat(desktop.succeed("usage")).doesNotContain("Nothing was used");
+        assertThat(desktop.succeed("chat", QUESTION)).containsIgnoringCase("worker");
+    }
+
+    @Test
     void aLineThatDropsLargePacketsIsNamedByTheErrorTheWorkerAndDoctor() throws Exception {
         PublicPool pool =
                 new PublicPool(
@@ -209,7 +339,46 @@ class HomePoolIT {
         awaitOutput(worker, "no longer drops large packets");
     }
 
-    private static void killWorker(Node home) {
+    private static Node requestWithoutPause(Machine desktop, Node home) throws IOException {
+        desktop.succeed(
+                "policy",
+                "set",
+                "tiers.member.requests_per_minute=0",
+                "tiers.member.tokens_per_minute=0",
+                "tiers.member.tokens_per_day=0");
+        return desktop.start(
+                "sh",
+                "-c",
+                "while :; do curl -sS -H \"Authorization: Bearer $0\" --json \"$1\" \"$2\"; echo; done",
+                find("sk-sahkar-[\\w-]+", home),
+                "{\"model\": \"second\", \"prompt\": \"A\", \"max_tokens\": 200, \"ignore_eos\": true}",
+                LOCAL + "/v1/completions");
+    }
+
+    /** The cable takes the default route, and both addresses then work with one certificate. */
+    private void plugInACable(Machine desktop) throws IOException {
+        internet.configure(
+                "desktop",
+                "ip link add cable type veth peer name wall",
+                "ip addr add 192.168.2.10/24 dev cable",
+                "ip link set wall up",
+                "ip link set cable up",
+                "ip route replace default via 192.168.2.1");
+        Path ca = desktop.home().resolve(".local/share/sahkar/coordinator/tls/ca.pem");
+        for (String host : List.of("192.168.2.10", "192.168.1.10", "desktop.local")) {
+            await().untilAsserted(() ->
+                    desktop.run(
+                            "curl",
+                            "-fsS",
+                            "--cacert",
+                            ca,
+                            "--connect-to",
+                            "::127.0.0.1:",
+                            "https://" + host + ":7313/health"));
+        }
+    }
+
+    private static void kill(Node home, String command) {
         ProcessHandle.of(home.pid())
                 .orElseThrow()
                 .descendants()
@@ -217,7 +386,7 @@ class HomePoolIT {
                         child.info()
                                 .commandLine()
                                 .orElse("")
-                                .contains(" worker --exit-with-parent"))
+                                .contains(" " + command + " --exit-with-parent"))
                 .findFirst()
                 .orElseThrow()
                 .destroyForcibly();

@@ -272,6 +272,10 @@ public final class WorkerNode implements AutoCloseable {
         this.drain = new WorkerDrain(host, links::isAttached, this::notice, time);
         this.metricsUrl = startMetrics(resources);
         opened.addAll(resources);
+        start();
+    }
+
+    private void start() {
         listener.onReady(self);
         host.start();
         links.start(options.coordinators());
@@ -283,7 +287,7 @@ public final class WorkerNode implements AutoCloseable {
         transport
                 .tls()
                 .map(tls -> InvitationLink.pinOf(tls.credentials().authority()))
-                .ifPresent(pin -> resources.add(new PoolFinder(links, pin, time)));
+                .ifPresent(pin -> resources.add(new PoolFinder(links, pin, options.data(), time)));
     }
 
     private LlamaLibrary selectLibrary() throws StageException {
@@ -641,6 +645,11 @@ public final class WorkerNode implements AutoCloseable {
         @Override
         public void onRevocations(String coordinator, Revocations revocations) {
             certificate.updateRevocations(coordinator, revocations);
+        }
+
+        @Override
+        public void onPublicAddress(String coordinator, String address) {
+            relays.setPublicAddress(coordinator, address);
         }
 
         @Override

@@ -1,7 +1,6 @@
 package coop.sahkar.worker.relay;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.relay.RelayListener;
 import coop.sahkar.base.relay.RelayedSockets;
 import coop.sahkar.proto.RelayEndpoint;
@@ -52,6 +51,7 @@ public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoC
     private final ScheduledExecutorService executor;
     private final Map<String, ByteString> tokens = new ConcurrentHashMap<>();
     private final Map<String, RelayListener> listeners = new ConcurrentHashMap<>();
+    private final Map<String, String> publicAddresses = new ConcurrentHashMap<>();
 
     /** Maps a coordinator's address in relay endpoints to the one that this worker dialed. */
     private final Map<String, String> dialedAddresses = new ConcurrentHashMap<>();
@@ -149,13 +149,12 @@ public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoC
 
     @Override
     public Optional<String> publicAddress(String coordinator) {
-        return dialedAddresses.entrySet().stream()
-                .filter(entry ->
-                        entry.getValue().equals(coordinator)
-                                && AddressScope.ofEndpoint(coordinator) == AddressScope.MACHINE)
-                .map(Map.Entry::getKey)
-                .filter(address -> AddressScope.ofEndpoint(address) != AddressScope.MACHINE)
-                .findFirst();
+        return Optional.ofNullable(publicAddresses.get(coordinator));
+    }
+
+    /** Records where other machines reach a coordinator that is on this one. */
+    public void setPublicAddress(String coordinator, String address) {
+        publicAddresses.put(coordinator, address);
     }
 
     private RelayDial.Builder connectRequest(String coordinator, RelayEndpoint target) {

@@ -1,7 +1,10 @@
 package coop.sahkar.coordinator.gateway;
 
 import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.RequestHeaders;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
@@ -36,5 +39,31 @@ final class LocalRequests {
                                 "x-forwarded-proto",
                                 "x-real-ip")
                         .noneMatch(headers::contains);
+    }
+
+    /**
+     * Gives Ollama's CLI, which cannot send a key, that of a home pool's owner, if the owner allows
+     * it.
+     */
+    static void addOllamaKey(ServiceRequestContext context, GatewayOptions options) {
+        HttpRequest request = context.request();
+        GatewayOptions.Home home = options.home();
+        if (home != null
+                && !context.sessionProtocol().isTls()
+                && context.path().startsWith("/api/")
+                && !request.headers().contains(HttpHeaderNames.AUTHORIZATION)
+                && isLocal(
+                        context.remoteAddress().getAddress(),
+                        request.headers(),
+                        options.trustedProxies())) {
+            home.ollamaKey()
+                    .ifPresent(key ->
+                            context.updateRequest(
+                                    request.withHeaders(
+                                            request.headers().toBuilder()
+                                                    .set(
+                                                            HttpHeaderNames.AUTHORIZATION,
+                                                            "Bearer " + key))));
+        }
     }
 }

@@ -23,6 +23,7 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
 
     /** Over HTTP, only an API key shows more than visitors see. */
     Requester identifyHttp(ServiceRequestContext context) {
+        LocalRequests.addOllamaKey(context, options);
         return identify(context, false);
     }
 

@@ -151,6 +151,7 @@ public final class Sahkar implements Runnable {
         commands.forEach(command::addSubcommand);
         command.registerConverter(Path.class, Settings::parsePath);
         command.registerConverter(boolean.class, BooleanConverter::parse);
+        command.registerConverter(Boolean.class, BooleanConverter::parse);
         command.setHelpFactory(PreferredNamesHelp::new);
         command.setUsageHelpAutoWidth(!WindowsProcess.IS_WINDOWS); // There it would start cmd.exe.
         command.setUsageHelpLongOptionsMaxWidth(32);

@@ -8,6 +8,7 @@ import java.net.InetSocketAddress;
 import java.net.NetworkInterface;
 import java.net.SocketException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -28,6 +29,7 @@ public final class LanDiscovery {
     private static final String TYPE = "_sahkar._tcp.local.";
     private static final String PIN = "pin";
     private static final long QUERY_MILLIS = 3_000;
+    private static final int MAX_NETWORKS = 3;
 
     /** Bridges of containers and virtual machines, which other machines cannot reach. */
     private static final String VIRTUAL_INTERFACE =
@@ -35,31 +37,43 @@ public final class LanDiscovery {
 
     private LanDiscovery() {}
 
+    /** Returns this machine's IPv4 addresses in its networks, the default route's first. */
+    public static List<InetAddress> lanAddresses() {
+        InetAddress preferred = defaultRouteSource().orElse(null);
+        return addresses(false).stream()
+                .filter(Inet4Address.class::isInstance)
+                .sorted(Comparator.comparing(address -> !address.equals(preferred)))
+                .toList();
+    }
+
     /**
-     * Returns this machine's IPv4 address in its network, preferably the default route's; empty if
-     * it is offline.
+     * Returns all addresses at which other machines may reach this one, also in VPNs; IPv4 first.
      */
-    public static Optional<InetAddress> ownAddress() {
+    public static List<InetAddress> allAddresses() {
+        return addresses(true).stream()
+                .sorted(Comparator.comparing(address -> !(address instanceof Inet4Address)))
+                .toList();
+    }
+
+    private static List<InetAddress> addresses(boolean withVpns) {
         List<InetAddress> addresses = new ArrayList<>();
         try {
             for (NetworkInterface network : NetworkInterface.networkInterfaces().toList()) {
                 if (network.isUp()
-                        && !network.isPointToPoint()
+                        && (withVpns || !network.isPointToPoint())
                         && !network.getName().matches(VIRTUAL_INTERFACE)) {
                     network.inetAddresses()
                             .filter(address ->
-                                    address instanceof Inet4Address
-                                            && AddressScope.of(address)
-                                                    .covers(AddressScope.NETWORK))
+                                    AddressScope.of(address).covers(AddressScope.NETWORK)
+                                            && (address instanceof Inet4Address
+                                                    || !address.isLinkLocalAddress()))
                             .forEach(addresses::add);
                 }
             }
         } catch (SocketException e) {
             LOG.debug("the network interfaces cannot be listed", e);
         }
-        return defaultRouteSource()
-                .filter(addresses::contains)
-                .or(() -> addresses.stream().findFirst());
+        return addresses;
     }
 
     private static Optional<InetAddress> defaultRouteSource() {
@@ -88,10 +102,13 @@ public final class LanDiscovery {
      * seconds.
      */
     public static Optional<String> find(String pin) {
-        InetAddress own = ownAddress().orElse(null);
-        if (own == null) {
-            return Optional.empty();
-        }
+        return lanAddresses().stream()
+                .limit(MAX_NETWORKS)
+                .flatMap(own -> find(pin, own).stream())
+                .findFirst();
+    }
+
+    private static Optional<String> find(String pin, InetAddress own) {
         try {
             JmDNS dns = open(own);
             ServiceInfo[] found = dns.list(TYPE, QUERY_MILLIS);

@@ -1,6 +1,6 @@
 package coop.sahkar.donor.install;
 
-import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.base.net.PortProbe;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
@@ -21,6 +21,8 @@ import java.util.Set;
  * @param home the running version's folder, {@code ROOT/versions/VERSION}
  */
 public record DonorInstallation(Path home) {
+    private static final String HTTPS = "https://";
+
     /** The commands that it lacks. They are in the server and lab modules. */
     public static final Set<String> MISSING_COMMANDS =
             Set.of("home", "coordinator", "demo", "prepare", "bench", "faults", "simulate");
@@ -78,30 +80,26 @@ public record DonorInstallation(Path home) {
                 new ArrayList<>(List.of("sh", home.resolve("bin/install.sh").toString()));
         command.addAll(arguments);
         ProcessBuilder script = new ProcessBuilder(command).inheritIO();
-        movedPoolUrl(data).ifPresent(url -> script.environment().put("SAHKAR_POOL_URL", url));
+        if (arguments.contains("--upgrade")) {
+            movedPoolUrl(data).ifPresent(url -> script.environment().put("SAHKAR_POOL_URL", url));
+        }
         return script;
     }
 
-    /**
-     * A pool that was installed from a private IP address may have got another by DHCP, which its
-     * worker knows.
-     */
+    /** The worker knows an encrypted pool's other addresses: a new one, or one in this network. */
     private Optional<String> movedPoolUrl(Path data) {
         try {
-            String installed =
-                    Files.readString(home.resolve("pool")).strip().replaceFirst("^https://", "");
-            List<String> known = KnownCoordinators.load(data.resolve("worker")).all();
-            return known.size() == 1 && isLanAddress(installed) && isLanAddress(known.getFirst())
-                    ? Optional.of("https://" + known.getFirst())
-                    : Optional.empty();
+            String installed = Files.readString(home.resolve("pool")).strip();
+            return !installed.startsWith(HTTPS)
+                            || PortProbe.accepts(installed.substring(HTTPS.length()))
+                    ? Optional.empty()
+                    : KnownCoordinators.load(data.resolve("worker")).all().stream()
+                            .filter(PortProbe::accepts)
+                            .findFirst()
+                            .map(address -> HTTPS + address);
         } catch (IOException _) {
             return Optional.empty();
         }
-    }
-
-    private static boolean isLanAddress(String endpoint) {
-        return endpoint.matches("[0-9.]+:[0-9]+")
-                && AddressScope.ofEndpoint(endpoint) == AddressScope.NETWORK;
     }
 
     /** The error for a copy that a pool's installer did not install. */

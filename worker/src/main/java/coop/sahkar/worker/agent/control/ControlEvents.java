@@ -50,6 +50,9 @@ public interface ControlEvents {
      */
     void onCoordinators(String coordinator, List<String> gateways);
 
+    /** A coordinator on this machine has stated the address at which other machines reach it. */
+    default void onPublicAddress(String coordinator, String address) {}
+
     /**
      * A coordinator is unreachable or rejected the worker.
      *

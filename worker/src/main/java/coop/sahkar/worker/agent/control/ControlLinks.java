@@ -179,9 +179,23 @@ public final class ControlLinks implements AutoCloseable {
         known = List.copyOf(ordered);
     }
 
+    /** The way over the public address is slower, and many routers have none from inside. */
+    private void bypass(String coordinator, String publicAddress) {
+        if (!publicAddress.isEmpty()
+                && AddressScope.ofEndpoint(coordinator) == AddressScope.MACHINE
+                && AddressScope.ofEndpoint(publicAddress) != AddressScope.MACHINE) {
+            bypassed.add(publicAddress);
+            events.onPublicAddress(coordinator, publicAddress);
+        }
+    }
+
     /** Applies a coordinator's member list; drops detached links that are no longer advertised. */
     private void updateMembership(String coordinator, List<String> gateways) {
         advertised.put(coordinator, gateways);
+        gateways.stream()
+                .findFirst()
+                .filter(_ -> attached.contains(coordinator))
+                .ifPresent(own -> bypass(coordinator, own));
         gateways.stream().filter(address -> !bypassed.contains(address)).forEach(this::add);
         Set<String> wanted = new LinkedHashSet<>(seeds);
         wanted.addAll(attached);
@@ -221,11 +235,7 @@ public final class ControlLinks implements AutoCloseable {
                 seeds.clear();
                 seeds.add(coordinator);
             }
-            // The way over the public address is slower, and many routers have none from inside.
-            if (AddressScope.ofEndpoint(coordinator) == AddressScope.MACHINE
-                    && AddressScope.ofEndpoint(welcome.getRelayAddress()) != AddressScope.MACHINE) {
-                bypassed.add(welcome.getRelayAddress());
-            }
+            bypass(coordinator, welcome.getRelayAddress());
             String previous = addressById.put(welcome.getCoordinatorId(), coordinator);
             ControlLink older = previous == null ? null : links.get(previous);
             if (older != null && !previous.equals(coordinator)) {

@@ -75,6 +75,7 @@ public final class InvitationRoutes {
         json.put("description", access.profile().description());
         json.put("contact", access.profile().contact());
         json.put("base_url", options.baseUrl(pool));
+        json.put("home", options.home() != null);
         json.put("open_signup", access.openSignup());
         json.put("key_required", !access.anonymous());
         pool.coordinators().forEach(json.putArray("coordinators")::add);

@@ -29,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  * @param trustedProxies the reverse proxies that may forward a caller's address
  * @param visitorVisibility what callers without an API key may see of the pool
  * @param publicAddress the pool's public name; null if it has none
+ * @param home null unless this is a home pool
  */
 public record GatewayOptions(
         String host,
@@ -44,7 +45,8 @@ public record GatewayOptions(
         Map<String, String> aliases,
         TrustedProxies trustedProxies,
         PageVisibility visitorVisibility,
-        @Nullable PublicAddress publicAddress) {
+        @Nullable PublicAddress publicAddress,
+        @Nullable Home home) {
     public static final int DEFAULT_PORT = 7311;
 
     /** The CORS wildcard. */
@@ -56,6 +58,24 @@ public record GatewayOptions(
      * @param proxyProtocol whether each connection starts with a PROXY header that names its caller
      */
     public record Tunnel(InetSocketAddress address, boolean proxyProtocol) {}
+
+    /** A home pool's PC, whose addresses change while the gateway runs. */
+    public interface Home {
+        /** The address in invitations. */
+        PublicAddress publicAddress();
+
+        /** The address for computers in the same network. */
+        PublicAddress lanAddress();
+
+        /**
+         * True if this {@code host:port} leads to the PC directly, and its certificate has the
+         * host.
+         */
+        boolean isOwnAddress(String authority);
+
+        /** The API key for Ollama requests from this PC that have none; empty to refuse those. */
+        Optional<String> ollamaKey();
+    }
 
     public GatewayOptions {
         if (port < 0 || port > 65_535) {
@@ -124,10 +144,20 @@ public record GatewayOptions(
         return with(b -> b.publicAddress = address);
     }
 
+    public GatewayOptions withHome(@Nullable Home pc) {
+        return with(b -> b.home = pc);
+    }
+
+    @Override
+    public @Nullable PublicAddress publicAddress() {
+        return home == null ? publicAddress : home.publicAddress();
+    }
+
     /** Returns the URL to give to people: the public name, or else the advertised address. */
     public String baseUrl(GatewayPool pool) {
-        if (publicAddress != null) {
-            return publicAddress.url();
+        PublicAddress address = publicAddress();
+        if (address != null) {
+            return address.url();
         }
         String scheme = pool.transport().tls().isPresent() ? "https://" : "http://";
         return scheme + pool.coordinators().stream().findFirst().orElse(host + ":" + port);
@@ -146,7 +176,7 @@ public record GatewayOptions(
                                 .tls()
                                 .map(tls -> tls.self().coop())
                                 .filter(name -> !name.equals(CaBootstrap.DEFAULT_NAME)))
-                .or(() -> Optional.ofNullable(publicAddress).map(PublicAddress::host))
+                .or(() -> Optional.ofNullable(publicAddress()).map(PublicAddress::host))
                 .orElse("");
     }
 
@@ -166,6 +196,7 @@ public record GatewayOptions(
         builder.trustedProxies = trustedProxies;
         builder.visitorVisibility = visitorVisibility;
         builder.publicAddress = publicAddress;
+        builder.home = home;
         change.accept(builder);
         return builder.build();
     }
@@ -186,6 +217,7 @@ public record GatewayOptions(
         TrustedProxies trustedProxies = TrustedProxies.NONE;
         PageVisibility visitorVisibility = PageVisibility.POOL;
         @Nullable PublicAddress publicAddress;
+        @Nullable Home home;
 
         GatewayOptions build() {
             return new GatewayOptions(
@@ -202,7 +234,8 @@ public record GatewayOptions(
                     aliases,
                     trustedProxies,
                     visitorVisibility,
-                    publicAddress);
+                    publicAddress,
+                    home);
         }
     }
 }

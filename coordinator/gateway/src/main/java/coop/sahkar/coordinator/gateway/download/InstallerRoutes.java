@@ -79,10 +79,11 @@ public final class InstallerRoutes {
         InstallerRoutes routes = new InstallerRoutes(pool, options, trusted, source);
         builder.service(ApiPaths.INSTALLER, (_, _) -> routes.describe());
         builder.service(
-                "/install.sh", (context, _) -> routes.signed(context, "", routes.scripts().sh()));
+                "/install.sh",
+                (context, _) -> routes.signed(context, "", routes.scripts(context).sh()));
         builder.service(
                 "/install.ps1",
-                (context, _) -> routes.signed(context, "", routes.scripts().powershell()));
+                (context, _) -> routes.signed(context, "", routes.scripts(context).powershell()));
         builder.service("/download/manifest", (context, _) -> routes.manifest(context));
         builder.service("/download/{file}", (context, _) -> routes.download(context));
         builder.service(
@@ -105,7 +106,7 @@ public final class InstallerRoutes {
         if (options.publicAddress() != null) {
             archives.prepare(); // A donor is about to paste the command.
         }
-        InstallScripts scripts = scripts();
+        InstallScripts scripts = scripts(options.baseUrl(pool));
         boolean isTrusted = trusted.getAsBoolean();
         ObjectNode body =
                 Json.object().put("version", version).put("maven_version", maven.version());
@@ -114,6 +115,13 @@ public final class InstallerRoutes {
                 .forEach(body.putArray("platforms")::add);
         body.put("sh", scripts.shCommand(isTrusted));
         body.put("powershell", scripts.powershellCommand(isTrusted));
+        GatewayOptions.Home home = options.home();
+        if (home != null && !home.lanAddress().equals(home.publicAddress())) {
+            InstallScripts lan = scripts(home.lanAddress().url());
+            body.putObject("lan")
+                    .put("sh", lan.shCommand(false))
+                    .put("powershell", lan.powershellCommand(false));
+        }
         return Json.response(200, body);
     }
 
@@ -218,10 +226,22 @@ public final class InstallerRoutes {
                 500, "The coordinator cannot pack this download; its log has the reason.", null);
     }
 
-    private InstallScripts scripts() {
+    /**
+     * A script that came from one of a home pool's own addresses downloads the rest from there too.
+     */
+    private InstallScripts scripts(ServiceRequestContext context) {
+        String dialed = String.valueOf(context.request().authority());
+        GatewayOptions.Home home = options.home();
+        return scripts(
+                home != null && home.isOwnAddress(dialed)
+                        ? "https://" + dialed
+                        : options.baseUrl(pool));
+    }
+
+    private InstallScripts scripts(String baseUrl) {
         String authority =
                 pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse("");
-        return new InstallScripts(options.baseUrl(pool), authority);
+        return new InstallScripts(baseUrl, authority);
     }
 
     private static HttpResponse text(String body) {

@@ -14,6 +14,7 @@ import com.linecorp.armeria.server.ServiceConfig;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import io.grpc.Status;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -45,7 +46,8 @@ public final class HttpErrorHandler implements ServerErrorHandler {
         if (cause instanceof RequestTimeoutException) {
             return response(HttpStatus.REQUEST_TIMEOUT, context.path());
         }
-        if (cause instanceof ClosedStreamException) {
+        if (cause instanceof ClosedStreamException
+                || Status.fromThrowable(cause).getCode() == Status.Code.CANCELLED) {
             LOG.debug("the caller of {} has disconnected", context.path(), cause);
         } else {
             LOG.error("request {} to {} failed", RequestIds.of(context), context.path(), cause);

@@ -3,11 +3,9 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.net.LanDiscovery;
-import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.base.net.PortProbe;
 import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
-import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,7 +21,6 @@ import org.slf4j.LoggerFactory;
 public final class PoolLocator {
     private static final Logger LOG = LoggerFactory.getLogger(PoolLocator.class);
     private static final String FILE = "lan-address";
-    private static final int CONNECT_MILLIS = 1_000;
 
     private PoolLocator() {}
 
@@ -42,8 +39,8 @@ public final class PoolLocator {
             return addresses;
         }
         Path file = data.resolve(FILE);
-        Optional<String> remembered = read(file, pin).filter(PoolLocator::accepts);
-        if (remembered.isEmpty() && accepts(addresses.getFirst())) {
+        Optional<String> remembered = read(file, pin).filter(PortProbe::accepts);
+        if (remembered.isEmpty() && PortProbe.accepts(addresses.getFirst())) {
             return addresses;
         }
         Optional<String> found = remembered.or(() -> LanDiscovery.find(pin));
@@ -51,16 +48,6 @@ public final class PoolLocator {
             found.ifPresent(address -> write(file, pin + " " + address));
         }
         return found.map(List::of).orElse(addresses);
-    }
-
-    private static boolean accepts(String address) {
-        try (Socket socket = new Socket()) {
-            CoordinatorAddress parsed = CoordinatorAddress.parse(address);
-            socket.connect(new InetSocketAddress(parsed.host(), parsed.port()), CONNECT_MILLIS);
-            return true;
-        } catch (IOException | IllegalArgumentException _) {
-            return false;
-        }
     }
 
     private static Optional<String> read(Path file, String pin) {

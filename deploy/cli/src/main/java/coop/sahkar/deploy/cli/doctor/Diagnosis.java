@@ -182,7 +182,8 @@ public final class Diagnosis {
         }
         findings.addAll(unserved);
         pool.getModelsList().forEach(this::checkContext);
-        for (Layers blocks : coverage.unreplicated()) {
+        // A home pool stops with its own PC anyway.
+        for (Layers blocks : pool.getHome() ? List.<Layers>of() : coverage.unreplicated()) {
             add(
                     Urgency.SOON,
                     FindingType.BLOCKS_AT_ONE_WORKER,

@@ -67,7 +67,7 @@ public final class DoctorCommand extends Subcommand {
             names = "--backups",
             paramLabel = "DIR",
             description =
-                    "Where this machine's coordinator keeps backups, if it was started with --backup.")
+                    "Where this machine's coordinator keeps backups, if that is not the default folder.")
     private @Nullable Path backups;
 
     @Option(
@@ -96,6 +96,7 @@ public final class DoctorCommand extends Subcommand {
     public Integer call() throws InterruptedException {
         HealthSnapshot snapshot = takeSnapshot();
         Optional<PublicAddressCheck> outside = checkFromOutside(snapshot);
+        boolean home = snapshot.pool().filter(PoolStatus::getHome).isPresent();
         List<Finding> findings =
                 Stream.of(
                                 recordAlarm(),
@@ -103,6 +104,7 @@ public final class DoctorCommand extends Subcommand {
                                 outside.map(PublicAddressCheck::findings).orElse(List.of()),
                                 Diagnosis.of(snapshot))
                         .flatMap(List::stream)
+                        .filter(finding -> !home || !isUsualAtHome(finding))
                         .sorted(Comparator.comparing(Finding::urgency))
                         .toList();
         List<String> lines = new ArrayList<>(List.of(text(findings)));
@@ -194,6 +196,12 @@ public final class DoctorCommand extends Subcommand {
                                                 finding.message(),
                                                 finding.remedy()))
                         .collect(Collectors.joining(System.lineSeparator()));
+    }
+
+    private static boolean isUsualAtHome(Finding finding) {
+        return finding.type() == FindingType.PUBLIC_NAME_PRIVATE
+                || (finding.type() == FindingType.PUBLIC_CERTIFICATE_UNTRUSTED
+                        && finding.urgency() == Finding.Urgency.LATER);
     }
 
     /** Checks the pool's names and certificate; empty if no coordinator responds over TLS. */

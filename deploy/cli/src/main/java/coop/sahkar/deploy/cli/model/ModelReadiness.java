@@ -67,7 +67,9 @@ final class ModelReadiness {
                     }
                     reason =
                             model.getExplanation()
-                                    + (model.getCopy().getComplete() && !failed
+                                    + (model.getCopy().getComplete()
+                                                    && !failed
+                                                    && model.getCopy().getFile().isEmpty()
                                             ? " The coordinator has a copy, so Ctrl-C stops only this wait."
                                             : "");
                 } catch (CommandFailure failure) {
@@ -177,7 +179,7 @@ final class ModelReadiness {
         if (!stays && !model.getOnDisks()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "Some layers are on no worker's disk, and the coordinator keeps no copy: %s. Publish with --keep-serving, or give the coordinator more --model-disk."
+                    "Some layers are on no worker's disk, and the coordinator keeps no copy: %s. Publish with --keep-serving, or allow the coordinator more disk space (docs/publish.md)."
                             .formatted(problem));
         }
         note.accept(

@@ -179,7 +179,7 @@ public final class ServiceCommand extends Subcommand {
             if (parsed.hasMatchedOption("--join")) {
                 throw new CommandFailure(
                         ExitCode.USAGE,
-                        "A join token is only for the first start: run 'sahkar %s --join FILE' once, stop it, and install the service without --join."
+                        "A join token is only for the first start: run 'sahkar %s --join FILE' once, stop it, and install the service without the token."
                                 .formatted(command));
             }
             return parsed.commandSpec();

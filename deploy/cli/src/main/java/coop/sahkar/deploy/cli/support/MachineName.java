@@ -25,7 +25,7 @@ public final class MachineName {
     }
 
     /** Linux is asked directly, because the JDK's way waits for a DNS lookup. */
-    private static String hostName() {
+    public static String hostName() {
         Path linux = Path.of("/proc/sys/kernel/hostname");
         try {
             return Files.isReadable(linux)

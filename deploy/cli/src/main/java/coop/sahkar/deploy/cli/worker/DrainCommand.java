@@ -34,7 +34,7 @@ import picocli.CommandLine.Option;
             "Drain this machine's worker and stop it.",
             "",
             "The same as Ctrl-C in the worker's terminal: running generations are handed over and complete normally. Shows the progress until the worker has exited.",
-            "Layers that only this worker serves are listed first; it keeps serving them until other workers take over, up to its --drain-timeout. Layers that no worker took over are listed at the end.",
+            "Layers that only this worker serves are listed first; it keeps serving them until other workers take over, for as long as 'sahkar worker --drain-timeout' allows. Layers that no worker took over are listed at the end.",
             ""
         },
         footer = {

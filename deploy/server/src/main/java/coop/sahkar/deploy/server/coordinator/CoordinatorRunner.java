@@ -28,6 +28,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.RemovedException;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
+import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
 import coop.sahkar.deploy.cli.support.DataOptions;
@@ -187,6 +188,12 @@ public final class CoordinatorRunner {
             hidden = true,
             description = "Exit when stdin closes; for programs that spawn coordinators.")
     private boolean exitWithParent;
+
+    @Option(
+            names = "--for-home",
+            hidden = true,
+            description = "Follow this machine's addresses; for 'sahkar home'.")
+    private boolean forHome;
 
     /** Whether the coordinator has begun to serve. */
     private boolean started;
@@ -392,9 +399,10 @@ public final class CoordinatorRunner {
                 note.accept("waiting for a majority of the coordinators ...");
             }
             Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
-            coordinator.setCertificateHosts(certificateHosts());
+            Optional<HomeMachine> home = issueCertificate(coordinator, note).map(lifetime::add);
             certificates.save(folder);
-            GatewayOptions gatewayOptions = gatewayOptions(folder, addresses, origins, note);
+            GatewayOptions gatewayOptions =
+                    gatewayOptions(folder, addresses, origins, note).withHome(home.orElse(null));
             LocalOperatorTools tools =
                     new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
             Gateway gateway = lifetime.add(Gateway.start(coordinator, gatewayOptions, tools));
@@ -408,6 +416,7 @@ public final class CoordinatorRunner {
                     advertisedAddress, bound.isAdvertisedExplicitly(), SavedSettings.read(folder));
             startBackups(lifetime, coordinator);
             startUpkeep(lifetime, coordinator, gateway, gatewayOptions, bound, tools);
+            home.ifPresent(HomeMachine::start);
             started = true;
             printBanner(coordinator, gateway, bound, out, note);
             CertificateOptions.redirectPort(folder, bound)
@@ -420,6 +429,22 @@ public final class CoordinatorRunner {
             throw new CommandFailure(exitCodeFor(e.getCause()), String.valueOf(e.getMessage()), e);
         }
         return ExitCode.OK;
+    }
+
+    /** Returns a home pool's PC, which keeps the certificate's names up to date from then on. */
+    private Optional<HomeMachine> issueCertificate(Coordinator coordinator, Consumer<String> note) {
+        if (forHome) {
+            return HomeSettings.read(dataPath())
+                    .map(settings ->
+                            new HomeMachine(
+                                    coordinator, data.path(""), settings, certificateHosts()));
+        }
+        if (!exitWithParent && HomeFolder.isHome(dataPath())) {
+            note.accept(
+                    "This is a home pool; 'sahkar home' also starts its worker, and its port for this PC's programs.");
+        }
+        coordinator.setCertificateHosts(certificateHosts());
+        return Optional.empty();
     }
 
     private GatewayOptions gatewayOptions(

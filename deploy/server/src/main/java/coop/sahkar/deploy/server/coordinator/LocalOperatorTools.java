@@ -202,7 +202,7 @@ final class LocalOperatorTools implements OperatorTools {
         Optional<Path> file = Optional.of(model).filter(publishableFiles()::contains).map(Path::of);
         if (file.isEmpty() && model.startsWith("/")) {
             throw new IOException(
-                    "%s is not a GGUF file in one of the coordinator's --publish-from folders."
+                    "%s is not a GGUF file in one of the coordinator's --publish-from folders. On its machine, 'sahkar publish FILE' adds any file."
                             .formatted(model));
         }
         return file;

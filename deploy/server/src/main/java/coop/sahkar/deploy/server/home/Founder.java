@@ -7,6 +7,9 @@ import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.invite.JoinCommand;
 import coop.sahkar.deploy.cli.member.DeviceEnrolment;
 import coop.sahkar.deploy.cli.member.DeviceKey;
+import coop.sahkar.deploy.cli.support.MachineName;
+import coop.sahkar.deploy.server.coordinator.HomeSettings;
+import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.InvitationLink;
@@ -19,6 +22,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -32,6 +36,8 @@ import tools.jackson.databind.json.JsonMapper;
  */
 final class Founder {
     private static final Logger LOG = LoggerFactory.getLogger(Founder.class);
+    private static final String NOTICE = "pool.withdrawal_notice_seconds";
+    private static final String NAME = "about.name";
 
     private final Path data;
     private final HomeSettings settings;
@@ -43,7 +49,7 @@ final class Founder {
         this.coordinator = coordinator;
     }
 
-    String pin() {
+    private String pin() {
         return InvitationLink.pinOf(coordinator.authority());
     }
 
@@ -114,9 +120,50 @@ final class Founder {
     }
 
     /**
-     * The ways in, for this machine's browser, for friends, and for other computers of the founder.
+     * Lets the owner remove models at once, and names the pool, unless the policy says otherwise
+     * already.
      */
-    List<String> links() {
+    void applyHomeDefaults() {
+        try {
+            JsonNode policy = host().get("/v1/policy/settings").path("settings");
+            Map<String, String> changes = new TreeMap<>();
+            if (policy.path(NOTICE)
+                    .asString("")
+                    .equals(Integer.toString(Policy.DEFAULT.withdrawalNoticeSeconds()))) {
+                changes.put(NOTICE, "0");
+            }
+            String machine = MachineName.byDefault(null);
+            if (policy.path(NAME).asString("").isEmpty() && !machine.isEmpty()) {
+                changes.put(NAME, machine);
+            }
+            if (!changes.isEmpty()
+                    && !policy.path("votes.members_decide").asString("").equals("on")) {
+                host().post("/v1/policy/settings", Map.of("settings", changes));
+            }
+        } catch (CommandFailure failure) {
+            LOG.warn(
+                    "removing a model keeps its notice period; 'sahkar policy set {}=0' ends that: {}",
+                    NOTICE,
+                    failure.getMessage());
+        }
+    }
+
+    /** True once the pool has a worker online. */
+    boolean hasWorker() {
+        try {
+            return host().get("/v1/pool").path("machines").path("present").asInt(0) > 0;
+        } catch (CommandFailure _) {
+            return false;
+        }
+    }
+
+    /**
+     * The ways in, for this machine's browser, for friends, and for other computers of the founder.
+     *
+     * @param invite whether to create an invitation, which stays valid for a week
+     * @param online false if no other computer could use a link
+     */
+    List<String> links(boolean invite, boolean online) {
         PoolHttp member =
                 SavedAccount.load(data.resolve(SavedAccount.FOLDER))
                         .map(account -> host().withKey(account.key()))
@@ -124,25 +171,41 @@ final class Founder {
         List<String> lines = new ArrayList<>();
         add(
                 lines,
-                "To sign this PC's browser in, open this within %d minutes:"
+                "To chat in this PC's browser, sign in with this link within %d minutes:"
                         .formatted(DeviceLabels.LINK_VALIDITY.toMinutes()),
                 () ->
                         settings.localUrl()
                                 + "/account#"
                                 + new DeviceEnrolment(member, data.resolve(DeviceKey.FILE), _ -> {})
                                         .createLinkSecret());
+        if (!online) {
+            return lines;
+        }
+        if (invite) {
+            add(
+                    lines,
+                    "To invite a friend, send this link; 'sahkar invite' prints more:",
+                    () -> host().post("/v1/invitations", Map.of()).path("link").asString(""));
+            if (!settings.getsPublicCertificate()) {
+                lines.add(
+                        "Their browser first warns \"Your connection is not private\", since the pool makes its own certificate.");
+            }
+        } else {
+            lines.addAll(List.of("", "To invite a friend, run 'sahkar invite'."));
+        }
         add(
                 lines,
-                "To invite a friend, send this link; 'sahkar invite' prints more:",
-                () -> host().post("/v1/invitations", Map.of()).path("link").asString(""));
-        add(
-                lines,
-                "To lend another computer of yours, paste this there within an hour:",
-                () ->
-                        member.get("/v1/installer")
-                                .path("sh")
-                                .asString("")
-                                .replace("{token}", member.joinToken(Role.WORKER).text()));
+                "To lend another Linux PC or Mac in this network, paste this there within an hour:",
+                () -> {
+                    JsonNode installer = member.get("/v1/installer");
+                    return (installer.has("lan") ? installer.path("lan") : installer)
+                            .path("sh")
+                            .asString("")
+                            .replace("{token}", member.joinToken(Role.WORKER).text());
+                });
+        lines.add(
+                "For Windows, other networks or a new line, open %s/join"
+                        .formatted(settings.localUrl()));
         return lines;
     }
 

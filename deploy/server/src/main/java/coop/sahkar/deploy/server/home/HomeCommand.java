@@ -9,6 +9,7 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.LastKnownMembership;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
@@ -16,15 +17,16 @@ import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
+import coop.sahkar.deploy.server.coordinator.HomeSettings;
 import coop.sahkar.deploy.server.coordinator.TunnelMode;
 import coop.sahkar.governance.Account;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import java.io.IOException;
-import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -48,7 +50,7 @@ import picocli.CommandLine.TypeConversionException;
             "Run a pool on this PC, lend the PC, and print an invitation.", "",
             "The first start founds the pool, or converts that of 'sahkar coordinator' with its models, and creates your operator account. The pool then requires API keys. Other computers in this network reach it at this PC's address, and find it again when that changes.",
                     "",
-            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/home.md has the steps. Addresses, ports and limits are remembered. Ctrl-C stops the pool.",
+            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/home.md has the steps. All options are remembered, and so is a model that is not complete yet. Ctrl-C stops the pool.",
                     ""
         },
         footer = {
@@ -63,7 +65,11 @@ import picocli.CommandLine.TypeConversionException;
             "Next steps: 'sahkar doctor' says whether friends can reach the pool."
         })
 public final class HomeCommand extends Subcommand {
-    private static final long TICK_MILLIS = 2_000;
+    private static final long TICK_MILLIS = 1_000;
+
+    /** How long a model waits for this PC's worker, so that it is not told that it has none. */
+    private static final long MAX_WORKER_WAIT_MILLIS = 60_000;
+
     private static final int MAX_PORT = 65_534;
 
     @Spec private CommandSpec spec = CommandSpec.create();
@@ -78,14 +84,15 @@ public final class HomeCommand extends Subcommand {
             paramLabel = "MODEL",
             arity = "0..1",
             defaultValue = "",
-            description = "A GGUF file or a hub's model to publish, as for 'sahkar publish'.")
+            description =
+                    "A GGUF file or a hub's model to add, as for 'sahkar publish'. It replaces a model of the same name. A file is not copied, so keep it where it is.")
     private String model = "";
 
     @Option(
             names = "--public",
             paramLabel = "NAME[:PORT]",
             description =
-                    "Where others reach the pool. The default port is 443, or --port for a private address. A DNS name on port 443 gets a certificate from Let's Encrypt, which accepts its terms. Default: the previous value, initially this PC's address; 'off' returns to that.")
+                    "Where others reach the pool. The default port is 443, or --port for a private address without a tunnel. A DNS name on port 443 gets a certificate from Let's Encrypt, which accepts its terms. Default: the previous value, initially this PC's address; 'off' returns to that.")
     private @Nullable String publicName;
 
     @Option(
@@ -100,7 +107,7 @@ public final class HomeCommand extends Subcommand {
             paramLabel = "PORT",
             description =
                     "The encrypted port for other computers. Default: the previous one, initially "
-                            + HomeSettings.DEFAULT_PORT
+                            + HomeFolder.DEFAULT_PORT
                             + ".")
     private @Nullable Integer port;
 
@@ -119,14 +126,36 @@ public final class HomeCommand extends Subcommand {
             description = "The name of your account, at the first start. Default: your user name.")
     private @Nullable String account;
 
-    @Option(names = "--no-worker", description = "Do not lend this PC.")
+    @Option(names = "--no-worker", description = "Do not lend this PC, until a start with --lend.")
     private boolean noWorker;
+
+    @Option(names = "--lend", description = "Lend this PC again, after --no-worker.")
+    private boolean lend;
+
+    @Option(
+            names = "--ollama",
+            arity = "1",
+            paramLabel = "yes|no",
+            description =
+                    "Let every program on this PC use Ollama's API as you, without a key, which Ollama's CLI cannot send. Default: the previous value, initially no.")
+    private @Nullable Boolean ollama;
+
+    @Option(
+            names = "--publish-from",
+            paramLabel = "DIR",
+            description =
+                    "Offer this folder's GGUF files on the page /operate. Default: the previous folder, initially none; 'off' returns to that.")
+    private @Nullable String publishFrom;
 
     @Override
     public Integer call() throws IOException, InterruptedException {
         Path folder = data.path("coordinator");
         requireOwnFolder(folder);
         HomeSettings settings = settings(folder);
+        boolean invite =
+                HomeSettings.read(folder)
+                        .map(old -> !Objects.equals(old.publicAddress(), settings.publicAddress()))
+                        .orElse(true);
         Founder founder = new Founder(data.path(""), settings, save(settings));
         try (ResourceScope lifetime = new ResourceScope()) {
             // The coordinator stops first, so that the worker does not wait for others to take
@@ -134,28 +163,42 @@ public final class HomeCommand extends Subcommand {
             HomeWorker worker =
                     lifetime.add(new HomeWorker(commonOptions(), limitOptions(), this::print));
             HomePool pool =
-                    lifetime.add(new HomePool(settings, founder, commonOptions(), this::print));
+                    lifetime.add(
+                            new HomePool(folder, settings, founder, commonOptions(), this::print));
+            PendingModel pending =
+                    lifetime.add(
+                            new PendingModel(data.path(""), model, commonOptions(), this::print));
             if (!settings.closed()) {
                 note(
                         "Converting this machine's pool: it keeps its models, and from now on requires API keys.");
                 pool.startOnLoopback();
                 founder.requireKeys();
-                settings.asClosed().write(folder);
+                settings.asClosed(false).write(folder);
             }
             pool.start();
-            pool.printBanner(founder.signUp(accountName()));
-            if (!model.isEmpty()) {
-                lifetime.add(
-                        new ChildCommand(
-                                List.of("publish"),
-                                commonOptions(),
-                                List.of("--", model),
-                                Redirect.INHERIT));
+            List<String> secrets = founder.signUp(accountName());
+            if (!settings.prepared()) {
+                founder.applyHomeDefaults();
+                settings.asClosed(true).write(folder);
             }
+            pool.printBanner(secrets, invite || !secrets.isEmpty(), !pending.isDue());
+            long workerDeadline =
+                    Time.system().monotonicMillis()
+                            + (settings.lends() ? MAX_WORKER_WAIT_MILLIS : 0);
             while (!ResourceScope.isJvmShuttingDown()) {
-                pool.tick();
-                if (!noWorker) {
-                    worker.tick(Time.system().monotonicMillis());
+                long now = Time.system().monotonicMillis();
+                if (pool.tick(now)) {
+                    pending.retry();
+                }
+                if (settings.lends()) {
+                    worker.tick(now);
+                }
+                if (pending.isDue() && (now >= workerDeadline || founder.hasWorker())) {
+                    pending.start();
+                } else if (pending.hasFinished()) {
+                    print(
+                            "\nYour pool is ready. Chat at %s, or with 'sahkar chat'."
+                                    .formatted(settings.localUrl()));
                 }
                 Time.system().sleep(TICK_MILLIS, TimeUnit.MILLISECONDS);
             }
@@ -202,18 +245,29 @@ public final class HomeCommand extends Subcommand {
         }
     }
 
+    private static HomeSettings initialSettings(Path folder) {
+        int plainPort =
+                SavedAddresses.read(folder)
+                        .map(addresses -> addresses.listen().port())
+                        .orElse(GatewayOptions.DEFAULT_PORT);
+        return new HomeSettings(
+                null,
+                TunnelMode.OFF,
+                HomeFolder.DEFAULT_PORT,
+                plainPort,
+                Identity.read(folder).isEmpty(),
+                false,
+                true,
+                false,
+                "");
+    }
+
     private HomeSettings settings(Path folder) {
-        HomeSettings saved =
-                HomeSettings.read(folder)
-                        .orElseGet(() ->
-                                new HomeSettings(
-                                        null,
-                                        TunnelMode.OFF,
-                                        HomeSettings.DEFAULT_PORT,
-                                        SavedAddresses.read(folder)
-                                                .map(addresses -> addresses.listen().port())
-                                                .orElse(GatewayOptions.DEFAULT_PORT),
-                                        Identity.read(folder).isEmpty()));
+        HomeSettings saved = HomeSettings.read(folder).orElseGet(() -> initialSettings(folder));
+        if (lend && noWorker) {
+            throw new CommandFailure(ExitCode.USAGE, "Use either --lend or --no-worker.");
+        }
+        TunnelMode mode = Objects.requireNonNullElse(tunnel, saved.tunnel());
         int ownPort = Objects.requireNonNullElse(port, saved.port());
         int plainPort = Objects.requireNonNullElse(localPort, saved.localPort());
         if (Math.min(ownPort, plainPort) < 1
@@ -225,7 +279,11 @@ public final class HomeCommand extends Subcommand {
                             .formatted(MAX_PORT));
         }
         PublicAddress address =
-                publicName == null ? saved.publicAddress() : parsePublic(publicName, ownPort);
+                publicName == null
+                        ? saved.publicAddress()
+                        : parsePublic(
+                                publicName,
+                                mode == TunnelMode.OFF ? ownPort : PublicAddress.HTTPS_PORT);
         if (address == null && tunnel != null && tunnel != TunnelMode.OFF) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -247,12 +305,28 @@ public final class HomeCommand extends Subcommand {
         }
         return new HomeSettings(
                 address,
-                address == null
-                        ? TunnelMode.OFF
-                        : Objects.requireNonNullElse(tunnel, saved.tunnel()),
+                address == null ? TunnelMode.OFF : mode,
                 ownPort,
                 plainPort,
-                saved.closed());
+                saved.closed(),
+                saved.prepared(),
+                lend || (saved.lends() && !noWorker),
+                Objects.requireNonNullElse(ollama, saved.ollama()),
+                publishFrom == null ? saved.publishFrom() : parseFolder(publishFrom));
+    }
+
+    private static String parseFolder(String text) {
+        if (text.strip().equalsIgnoreCase("off")) {
+            return "";
+        }
+        Path folder = Settings.parsePath(text).toAbsolutePath();
+        if (!Files.isDirectory(folder) || folder.toString().contains(",")) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--publish-from takes one existing folder, without a comma in its path; %s is none."
+                            .formatted(folder));
+        }
+        return folder.toString();
     }
 
     private static @Nullable PublicAddress parsePublic(String text, int ownPort) {

@@ -1,37 +1,47 @@
 package coop.sahkar.deploy.server.home;
 
+import coop.sahkar.base.Backoff;
+import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.net.AddressScope;
-import coop.sahkar.base.net.LanDiscovery;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
+import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.server.coordinator.Banner;
+import coop.sahkar.deploy.server.coordinator.HomeSettings;
 import coop.sahkar.deploy.server.coordinator.TunnelMode;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
-import java.net.InetAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
-/**
- * Runs a home pool's coordinator, and announces it anew whenever this machine gets another address.
- */
+/** Runs a home pool's coordinator, and restarts it if it ends. */
 final class HomePool implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(HomePool.class);
+    private static final Backoff RESTART_DELAY = new Backoff(1_000, 60_000);
+
+    /** An end after this long starts the backoff anew. */
+    private static final long STABLE_MILLIS = 600_000;
 
     private final HomeSettings settings;
     private final Founder founder;
     private final List<String> commonOptions;
     private final Consumer<String> output;
 
-    private InetAddress lanAddress =
-            LanDiscovery.ownAddress().orElse(InetAddress.getLoopbackAddress());
+    private final Path folder;
+    private PublicAddress lanAddress;
     private volatile @Nullable ChildCommand coordinator;
-    private volatile AutoCloseable announcement = () -> {};
+    private volatile boolean closed;
+
+    /** When the coordinator started, or when the next one is due. */
+    private long startMillis;
+
+    private int failures;
 
     /**
      * Creates the pool without starting it.
@@ -39,11 +49,14 @@ final class HomePool implements AutoCloseable {
      * @param commonOptions the options for every child command
      */
     HomePool(
+            Path folder,
             HomeSettings settings,
             Founder founder,
             List<String> commonOptions,
             Consumer<String> output) {
         this.settings = settings;
+        this.folder = folder;
+        this.lanAddress = settings.lanAddress(SavedPublicAddress.read(folder));
         this.founder = founder;
         this.commonOptions = commonOptions;
         this.output = output;
@@ -62,12 +75,16 @@ final class HomePool implements AutoCloseable {
                                 "--listen=0.0.0.0:" + settings.port(),
                                 "--public=" + address().endpoint(),
                                 "--host=localhost",
+                                "--for-home",
                                 "--local-port=" + settings.localPort(),
                                 "--tunnel=" + settings.tunnel(),
                                 "--redirect-port=off"));
         options.add(settings.getsPublicCertificate() ? "--acme" : "--no-acme");
+        if (!settings.publishFrom().isEmpty()
+                && Files.isDirectory(Path.of(settings.publishFrom()))) {
+            options.add("--publish-from=" + settings.publishFrom());
+        }
         startCoordinator(options);
-        announce();
     }
 
     private void startCoordinator(List<String> options) throws IOException, InterruptedException {
@@ -87,50 +104,45 @@ final class HomePool implements AutoCloseable {
     }
 
     private PublicAddress address() {
-        return Objects.requireNonNullElse(
-                settings.publicAddress(),
-                new PublicAddress(lanAddress.getHostAddress(), settings.port()));
-    }
-
-    private void announce() {
-        try {
-            announcement.close();
-            announcement =
-                    lanAddress.isLoopbackAddress()
-                            ? () -> {}
-                            : LanDiscovery.announce(founder.pin(), lanAddress, settings.port());
-        } catch (Exception e) {
-            LOG.warn(
-                    "multicast DNS is not available, so other computers will not find the pool if this one's address changes: {}",
-                    e.toString());
-        }
+        return Objects.requireNonNullElse(settings.publicAddress(), lanAddress);
     }
 
     /**
      * Prints how to use the pool.
      *
      * @param secrets lines about a new account
+     * @param invite whether to print an invitation
+     * @param ready false while a model is being added
      */
-    void printBanner(List<String> secrets) {
+    void printBanner(List<String> secrets, boolean invite, boolean ready) {
         List<String> lines =
                 new ArrayList<>(
                         List.of(
                                 "",
-                                "Your pool is ready at " + address().url(),
+                                (ready ? "Your pool is ready at " : "Your pool runs at ")
+                                        + address().url(),
                                 "  on this PC   "
                                         + settings.localUrl()
                                         + ", with the OpenAI API under /v1",
                                 "  others       " + reach()));
+        if (!settings.lends()) {
+            lines.add("  lending      not this PC; 'sahkar home --lend' changes that");
+        }
+        if (settings.ollama()) {
+            lines.add(
+                    "  Ollama       OLLAMA_HOST=%s needs no key on this PC"
+                            .formatted(settings.localUrl()));
+        }
         if (Banner.goesToJournal(System.getenv())) {
             lines.add("To get links, run 'sahkar invite' and 'sahkar member link'.");
         } else {
             lines.addAll(secrets);
-            lines.addAll(founder.links());
+            lines.addAll(founder.links(invite, !isOffline(lanAddress)));
         }
         lines.addAll(
                 List.of(
                         "",
-                        "In another terminal, 'sahkar publish MODEL' adds a model, 'sahkar chat' uses it, and 'sahkar doctor' checks the pool.",
+                        "In another terminal, 'sahkar publish MODEL' adds a model, 'sahkar chat' uses it, 'sahkar models rm MODEL' removes it, and 'sahkar doctor' checks the pool.",
                         ""));
         output.accept(String.join(System.lineSeparator(), lines));
     }
@@ -144,36 +156,57 @@ final class HomePool implements AutoCloseable {
                             settings.tunnel() == TunnelMode.PROXY ? "with" : "without");
         }
         if (settings.publicAddress() == null) {
-            return lanAddress.isLoopbackAddress()
+            return isOffline(lanAddress)
                     ? "not until this PC is in a network"
                     : "only from this network; 'sahkar home --help' says how to reach further";
         }
         return AddressScope.ofEndpoint(address().endpoint()) == AddressScope.INTERNET
                 ? "once %s leads to TCP port %d of this PC (%s)"
-                        .formatted(
-                                address().endpoint(), settings.port(), lanAddress.getHostAddress())
+                        .formatted(address().endpoint(), settings.port(), lanAddress.host())
                 : "from the same VPN or network";
     }
 
-    /** Follows a change of address, and fails if the coordinator has stopped. */
-    void tick() throws IOException, InterruptedException {
-        ChildCommand running = Objects.requireNonNull(coordinator);
-        if (!running.isAlive()) {
-            throw new CommandFailure(
-                    running.awaitExit(), "The coordinator has stopped; see the error above.");
+    private static boolean isOffline(PublicAddress address) {
+        return Endpoint.isLoopbackLiteral(address.endpoint());
+    }
+
+    /**
+     * Reports a change of address, and restarts the coordinator. Returns true if it has done that.
+     */
+    boolean tick(long nowMillis) throws IOException, InterruptedException {
+        PublicAddress current =
+                settings.publicAddress() == null
+                        ? SavedPublicAddress.read(folder).orElse(lanAddress)
+                        : settings.lanAddress(Optional.of(lanAddress));
+        if (!current.equals(lanAddress) && !isOffline(current)) {
+            lanAddress = current;
+            output.accept(
+                    "This PC's address is now %s; workers follow by themselves."
+                            .formatted(current.host()));
+            if (settings.publicAddress() == null) {
+                printBanner(List.of(), false, true);
+            }
         }
-        InetAddress current = LanDiscovery.ownAddress().orElse(lanAddress);
-        if (current.equals(lanAddress)) {
-            return;
+        ChildCommand running = coordinator;
+        if (running != null && !running.isAlive() && !closed) {
+            coordinator = null;
+            failures = nowMillis - startMillis >= STABLE_MILLIS ? 1 : failures + 1;
+            startMillis = nowMillis + RESTART_DELAY.millis(failures);
+            output.accept(
+                    "The coordinator ended with exit code %d, and restarts in %s."
+                            .formatted(
+                                    running.awaitExit(),
+                                    HumanFormat.duration(startMillis - nowMillis)));
+        } else if (running == null && nowMillis >= startMillis && !closed) {
+            try {
+                start();
+                output.accept("The coordinator runs again.");
+                return true;
+            } catch (CommandFailure failure) {
+                output.accept(String.valueOf(failure.getMessage()));
+            }
         }
-        lanAddress = current;
-        output.accept("This PC's address is now %s.".formatted(current.getHostAddress()));
-        if (settings.publicAddress() == null) {
-            start(); // for the certificate and the links, which name the address
-            printBanner(List.of());
-        } else {
-            announce();
-        }
+        return false;
     }
 
     private void stopCoordinator() {
@@ -185,6 +218,7 @@ final class HomePool implements AutoCloseable {
 
     @Override
     public void close() {
+        closed = true;
         stopCoordinator();
     }
 }

@@ -1,21 +1,24 @@
-package coop.sahkar.deploy.server.home;
+package coop.sahkar.deploy.server.coordinator;
 
 import com.google.common.net.InetAddresses;
 import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.base.net.LanDiscovery;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
-import coop.sahkar.deploy.server.coordinator.TunnelMode;
 import coop.sahkar.proto.TextFile;
 import java.io.IOException;
 import java.io.StringReader;
+import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.Properties;
@@ -29,20 +32,25 @@ import picocli.CommandLine.TypeConversionException;
  * @param port the encrypted port
  * @param localPort the port for plain HTTP on loopback
  * @param closed false until a pool that was open to all requires API keys
+ * @param prepared false until the policy has got a home pool's defaults
+ * @param lends whether this PC runs a worker
+ * @param ollama whether Ollama requests from this PC need no key
+ * @param publishFrom the folder whose files can be published in the browser; empty for none
  */
-record HomeSettings(
+public record HomeSettings(
         @Nullable PublicAddress publicAddress,
         TunnelMode tunnel,
         int port,
         int localPort,
-        boolean closed) {
-    static final int DEFAULT_PORT = 7313;
-
-    private static final String FILE = "home";
+        boolean closed,
+        boolean prepared,
+        boolean lends,
+        boolean ollama,
+        String publishFrom) {
 
     /** Reads the settings; empty if this is no home pool yet. */
-    static Optional<HomeSettings> read(Path folder) {
-        Path file = folder.resolve(FILE);
+    public static Optional<HomeSettings> read(Path folder) {
+        Path file = folder.resolve(HomeFolder.FILE);
         if (!Files.exists(file)) {
             return Optional.empty();
         }
@@ -61,7 +69,11 @@ record HomeSettings(
                                             .toUpperCase(Locale.ROOT)),
                             Integer.parseInt(saved.getProperty("port", "").strip()),
                             Integer.parseInt(saved.getProperty("local-port", "").strip()),
-                            !saved.getProperty("closed", "").strip().equals("false")));
+                            flag(saved, "closed", true),
+                            flag(saved, "prepared", false),
+                            flag(saved, "lends", true),
+                            flag(saved, "ollama", false),
+                            saved.getProperty("publish-from", "")));
         } catch (IOException | IllegalArgumentException | TypeConversionException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -69,38 +81,71 @@ record HomeSettings(
                             .formatted(
                                     file,
                                     FileErrors.reason(e),
-                                    DEFAULT_PORT,
+                                    HomeFolder.DEFAULT_PORT,
                                     GatewayOptions.DEFAULT_PORT),
                     e);
         }
     }
 
-    void write(Path folder) throws IOException {
+    private static boolean flag(Properties saved, String name, boolean byDefault) {
+        return saved.getProperty(name, "").strip().equals(Boolean.toString(!byDefault))
+                != byDefault;
+    }
+
+    public void write(Path folder) throws IOException {
         String text =
-                "public=%s\ntunnel=%s\nport=%d\nlocal-port=%d\nclosed=%s\n"
+                "public=%s\ntunnel=%s\nport=%d\nlocal-port=%d\nclosed=%s\nprepared=%s\nlends=%s\nollama=%s\npublish-from=%s\n"
                         .formatted(
                                 publicAddress == null ? "" : publicAddress.endpoint(),
                                 tunnel.name().toLowerCase(Locale.ROOT),
                                 port,
                                 localPort,
-                                closed);
-        AtomicFiles.write(folder.resolve(FILE), text.getBytes(StandardCharsets.UTF_8));
+                                closed,
+                                prepared,
+                                lends,
+                                ollama,
+                                publishFrom.replace("\\", "\\\\").replace("\n", "\\n"));
+        AtomicFiles.write(folder.resolve(HomeFolder.FILE), text.getBytes(StandardCharsets.UTF_8));
     }
 
-    HomeSettings asClosed() {
-        return new HomeSettings(publicAddress, tunnel, port, localPort, true);
+    /** Returns the settings of a pool that requires API keys. */
+    public HomeSettings asClosed(boolean isPrepared) {
+        return new HomeSettings(
+                publicAddress,
+                tunnel,
+                port,
+                localPort,
+                true,
+                isPrepared,
+                lends,
+                ollama,
+                publishFrom);
     }
 
-    String loopback() {
+    /**
+     * Returns this PC's address in its network: the previous one if it still has that, and loopback
+     * if it is offline.
+     */
+    public PublicAddress lanAddress(Optional<PublicAddress> previous) {
+        List<String> hosts =
+                LanDiscovery.lanAddresses().stream().map(InetAddress::getHostAddress).toList();
+        return new PublicAddress(
+                previous.map(PublicAddress::host)
+                        .filter(hosts::contains)
+                        .orElse(hosts.isEmpty() ? "127.0.0.1" : hosts.getFirst()),
+                port);
+    }
+
+    public String loopback() {
         return "127.0.0.1:" + port;
     }
 
-    String localUrl() {
+    public String localUrl() {
         return "http://127.0.0.1:" + localPort;
     }
 
     /** A public CA validates a DNS name on port 443 only. */
-    boolean getsPublicCertificate() {
+    public boolean getsPublicCertificate() {
         return publicAddress != null
                 && publicAddress.port() == PublicAddress.HTTPS_PORT
                 && AddressScope.ofEndpoint(publicAddress.endpoint()) == AddressScope.INTERNET
