@@ -532,8 +532,12 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private static Problem supersededProblem(String workerId, boolean byAnotherProcess) {
         return new Problem(
                 Problem.Kind.PROTOCOL,
-                "worker %s attached again on another stream; if two run with one --id or one data directory, stop one"
-                        .formatted(workerId),
+                "worker %s attached again on another stream%s"
+                        .formatted(
+                                workerId,
+                                byAnotherProcess
+                                        ? "; if two run with one --id or one data directory, stop one"
+                                        : ""),
                 byAnotherProcess ? Wire.DUPLICATE_WORKER_FIELD : "",
                 0);
     }

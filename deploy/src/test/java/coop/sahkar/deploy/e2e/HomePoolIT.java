@@ -121,7 +121,7 @@ class HomePoolIT {
         internet.setHomeAddress("desktop", "192.168.1.77");
         awaitOutput(worker, "Attached to coordinator at 192.168.1.77:7313");
         await().untilAsserted(() ->
-                assertThat(desktop.succeed("chat", "--stats", QUESTION)).contains("laptop (layer"));
+                assertThat(desktop.succeed("status", "-v")).contains("second: Split over"));
         internet.configure("laptop", "ip link set eth0 down");
         long responses = client.output().lines().count();
         await().until(() -> client.output().lines().count() > responses + 2);
