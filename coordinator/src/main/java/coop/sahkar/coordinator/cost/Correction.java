@@ -35,9 +35,20 @@ public record Correction(
         }
         double batch = ratio(measured.batch(), estimate.batch());
         if (turn.responseDepth() < MIN_ATTENTION_DEPTH || estimate.rowAttention() == 0) {
-            double row =
-                    ratio(measured.row() + rowAttention, estimate.row() + estimate.rowAttention());
-            return new Correction(token, token, batch, row, row, measured.maxRows(), false);
+            double rowTime = measured.row() + rowAttention;
+            double row = ratio(rowTime, estimate.row() + estimate.rowAttention());
+            double forTokens = plausible(ratio(tokenAttention, estimate.tokenAttention()), token);
+            double forRows = plausible(ratio(rowAttention, estimate.rowAttention()), row);
+            return new Correction(
+                    ratio(
+                            token * estimate.decode() - forTokens * estimate.tokenAttention(),
+                            estimate.token()),
+                    forTokens,
+                    batch,
+                    ratio(rowTime - forRows * estimate.rowAttention(), estimate.row()),
+                    forRows,
+                    measured.maxRows(),
+                    false);
         }
         return new Correction(
                 ratio(measured.token(), estimate.token()),
@@ -47,6 +58,11 @@ public record Correction(
                 ratio(rowAttention, estimate.rowAttention()),
                 measured.maxRows(),
                 true);
+    }
+
+    /** Keeps a noisy factor for attention between the estimate and the whole stage's factor. */
+    private static double plausible(double attention, double whole) {
+        return Math.clamp(attention, Math.min(1, whole), whole);
     }
 
     private static double ratio(double measured, double estimate) {
