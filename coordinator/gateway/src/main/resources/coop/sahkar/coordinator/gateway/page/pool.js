@@ -186,8 +186,8 @@ function describeMove(move) {
 function Layers({ model, home }) {
   const explanation =
     model.explanation && h("p", { class: "muted", lang: "en" }, model.explanation);
-  // One owner's machines do not check one another.
-  const checks = home && model.checked.length === 0 ? [] : checkMessages(model);
+  // A home pool reports only failed checks.
+  const checks = home ? [] : checkMessages(model);
   if (model.layout) {
     return [
       h(ModelLayout, { layout: model.layout }),

@@ -199,14 +199,14 @@ public final class StatusReport {
     }
 
     /**
-     * Says for each served model which layers witnesses have confirmed, and which never. One
-     * owner's machines do not check one another, so a home pool may have no checks.
+     * Says for each served model which layers witnesses have confirmed, and which never. A home
+     * pool reports only failed checks.
      */
     public static List<String> checkedLayers(PoolStatus status) {
         return status.getModelsList().stream()
                 .filter(model ->
-                        model.getCheckedCount() > 0
-                                || (model.getUncheckedCount() > 0 && !status.getHome()))
+                        !status.getHome()
+                                && model.getCheckedCount() + model.getUncheckedCount() > 0)
                 .map(model ->
                         "%s: layers checked by a witness: %s; never: %s"
                                 .formatted(
