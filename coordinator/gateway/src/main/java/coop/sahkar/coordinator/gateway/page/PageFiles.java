@@ -48,7 +48,6 @@ public final class PageFiles {
         "api.js",
         "app.js",
         "capacity.js",
-        "chart.js",
         "chat.js",
         "chats.js",
         "completion.js",
@@ -61,13 +60,10 @@ public final class PageFiles {
         "install.js",
         "invite.js",
         "join.js",
-        "layout.js",
         "lib.js",
-        "machines.js",
         "markdown.js",
         "membership.js",
         "message.js",
-        "pool.js",
         "recovery.js",
         "requests.js",
         "response.js",
@@ -84,6 +80,7 @@ public final class PageFiles {
     /** The modules of the pages that app.js imports on first use. They are not preloaded. */
     private static final String[] LAZY_FILES = {
         "account.js",
+        "chart.js",
         "checklist.js",
         "contributors.js",
         "devices.js",
@@ -91,18 +88,21 @@ public final class PageFiles {
         "governance.js",
         "invitations.js",
         "keys.js",
+        "layout.js",
+        "machines.js",
         "members.js",
         "models.js",
         "motion.js",
         "operate.js",
         "policy.js",
+        "pool.js",
         "proposal.js",
         "qr.js",
         "record-entry.js",
         "record.js",
         "snippets.js",
         "tabs.js",
-        "usage.js",
+        "usage.js"
     };
 
     private static final String NPM = "org.webjars.npm";

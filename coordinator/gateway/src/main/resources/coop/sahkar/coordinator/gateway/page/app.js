@@ -9,7 +9,6 @@ import { InvitePage } from "./invite.js";
 import { JoinPage } from "./join.js";
 import { h, render, useEffect, useState } from "./lib.js";
 import { ReplacementWarning, useMembership } from "./membership.js";
-import { PoolPage } from "./pool.js";
 import { useFetch } from "./requests.js";
 import { DeviceLinkPage, SignInPrompt, useDeviceLink } from "./sign-in.js";
 import { LANGUAGES } from "./translations.js";
@@ -55,6 +54,7 @@ function lazyPage(load) {
 }
 
 const AccountPage = lazyPage(async () => (await import("./account.js")).AccountPage);
+const PoolPage = lazyPage(async () => (await import("./pool.js")).PoolPage);
 const GovernancePage = lazyPage(async () => (await import("./governance.js")).GovernancePage);
 const OperatePage = lazyPage(async () => (await import("./operate.js")).OperatePage);
 
