@@ -147,6 +147,8 @@ class PageContentIT extends InBrowser {
                 = \\href{javascript:alert(1)}{x}
                 \\]
 
+                Too wide: $a + b + c + d + e + f + g + h + i + j + k + l + m + n + o + p + q + r$.
+
                 Broken: $\\frac{1$.
                 """;
         try (Visitor gita = visitor(320, 740, ColorScheme.LIGHT)) {
@@ -155,8 +157,8 @@ class PageContentIT extends InBrowser {
             gita.open("/");
             gita.ask("?");
             Locator text = gita.awaitReply().locator(".markdown");
-            text.locator("math").nth(2).waitFor();
-            assertThat(text.locator("math").count()).isEqualTo(3);
+            text.locator("math").nth(3).waitFor();
+            assertThat(text.locator("math").count()).isEqualTo(4);
             assertThat(text.locator("mfrac").count()).isEqualTo(1);
             assertThat(text.locator("a, b, em, li").count()).isZero();
             assertThat(text.textContent())

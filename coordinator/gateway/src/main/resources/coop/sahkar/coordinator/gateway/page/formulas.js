@@ -12,6 +12,9 @@ import { escapeHtml, loadTypesetter } from "./lib.js";
 const BLOCK =
   /^ {0,3}(?:\$\$(?:[^$\n]|\$(?!\$)|\n(?![ \t]*\n)){1,4000}(?:\$\$|$)|\\\[(?:[^\\\n]|\\(?!\])|\n(?![ \t]*\n)){1,4000}(?:\\\]|$))[ \t]*(?:\n+|$)/;
 
+/** MathML does not wrap, so a longer inline formula could widen the page. */
+const MAX_UNSCROLLED_CHARS = 20;
+
 const BLOCK_START = /^ {0,3}(?:\$\$|\\\[)/m;
 
 /** An inline formula. Does not match the text between two prices or two shell variables. */
@@ -70,8 +73,8 @@ function typesetFormula(typesetter, element) {
     return; // leave the source text
   }
   element.replaceChildren(rendered);
-  if (displayMode) {
-    element.classList.add("scroll-x");
+  if (displayMode || formula.length > MAX_UNSCROLLED_CHARS) {
+    element.classList.add(displayMode ? "scroll-x" : "long");
     element.tabIndex = 0;
   }
 }
