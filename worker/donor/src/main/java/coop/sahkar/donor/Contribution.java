@@ -1,5 +1,6 @@
 package coop.sahkar.donor;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.LocalDate;
@@ -11,8 +12,18 @@ import java.util.Map;
  *
  * @param day the day that {@code tokensToday} counts; its month is that of {@code trafficBytes}
  */
-public record Contribution(LocalDate day, long tokensToday, long tokensInTotal, long trafficBytes) {
+public record Contribution(
+        LocalDate day,
+        long tokensToday,
+        long tokensInTotal,
+        long trafficBytes,
+        WriteBudget.Written writtenToday) {
     private static final String FILE = "contribution";
+
+    /** Creates the counts of a day without disk writes. */
+    public Contribution(LocalDate day, long tokensToday, long tokensInTotal, long trafficBytes) {
+        this(day, tokensToday, tokensInTotal, trafficBytes, WriteBudget.Written.NOTHING);
+    }
 
     /** Reads the saved counts; zero if there are none. */
     static Contribution read(Path folder) throws IOException {
@@ -22,7 +33,10 @@ public record Contribution(LocalDate day, long tokensToday, long tokensInTotal, 
                 LocalDate.ofEpochDay(epochDay),
                 PropertyFiles.number(values, "tokens-today"),
                 PropertyFiles.number(values, "tokens"),
-                PropertyFiles.number(values, "traffic-bytes"));
+                PropertyFiles.number(values, "traffic-bytes"),
+                new WriteBudget.Written(
+                        PropertyFiles.number(values, "layer-writes-today"),
+                        PropertyFiles.number(values, "cache-writes-today")));
     }
 
     void write(Path folder) throws IOException {
@@ -36,16 +50,21 @@ public record Contribution(LocalDate day, long tokensToday, long tokensInTotal, 
                         "tokens",
                         Long.toString(tokensInTotal),
                         "traffic-bytes",
-                        Long.toString(trafficBytes)));
+                        Long.toString(trafficBytes),
+                        "layer-writes-today",
+                        Long.toString(writtenToday.layerBytes()),
+                        "cache-writes-today",
+                        Long.toString(writtenToday.cacheBytes())));
     }
 
     /** Adds tokens and traffic. A clock that is set back does not renew the month's traffic. */
-    Contribution plus(LocalDate today, long tokens, long bytes) {
+    Contribution plus(LocalDate today, long tokens, long bytes, WriteBudget.Written written) {
         boolean newMonth = YearMonth.from(today).isAfter(YearMonth.from(day));
         return new Contribution(
                 today,
                 (today.equals(day) ? tokensToday : 0) + tokens,
                 tokensInTotal + tokens,
-                (newMonth ? 0 : trafficBytes) + bytes);
+                (newMonth ? 0 : trafficBytes) + bytes,
+                written);
     }
 }

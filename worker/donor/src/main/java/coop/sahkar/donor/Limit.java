@@ -21,6 +21,7 @@ public enum Limit {
     DISK("Disk space for layers", "twice the lent memory, at least 46.6 GiB", "100 GB"),
     LOG_DISK("Disk space for hidden states", "8.0 GiB", "500 MB"),
     CACHE_DISK("Disk space for cached chats", "16.0 GiB", "5 GB"),
+    DAILY_WRITES("Disk writes per day", "twice the space for layers, at least 100 GiB", "20 GB"),
     UPLOAD("Upload rate", "no limit", "10 Mbit/s"),
     MONTHLY_TRAFFIC("Monthly traffic", "no limit", "200 GB"),
     HOURS("Hours", "always", "Mon-Fri 22:00-7:00; Sat, Sun"),
@@ -82,7 +83,8 @@ public enum Limit {
         return switch (this) {
             case MEMORY, VRAM, GPU, GPU_CARDS, THREADS, DISK, LOG_DISK, CACHE_DISK, UPLOAD, NAME ->
                     true;
-            case MONTHLY_TRAFFIC,
+            case DAILY_WRITES,
+                    MONTHLY_TRAFFIC,
                     HOURS,
                     WHEN_IDLE,
                     ON_BATTERY,
@@ -96,7 +98,7 @@ public enum Limit {
     /** True if the text asks for the default. */
     boolean isReset(String text) {
         String word = text.strip().toLowerCase(Locale.ROOT);
-        boolean optional = !needsRestart() || this == UPLOAD;
+        boolean optional = (!needsRestart() && this != DAILY_WRITES) || this == UPLOAD;
         return word.isEmpty()
                 || word.equals("default")
                 || (this == GPU_CARDS && word.equals("all"))
@@ -119,7 +121,7 @@ public enum Limit {
         return isReset(text)
                 ? byDefault
                 : switch (this) {
-                    case MEMORY, VRAM, DISK, LOG_DISK, CACHE_DISK, MONTHLY_TRAFFIC ->
+                    case MEMORY, VRAM, DISK, LOG_DISK, CACHE_DISK, DAILY_WRITES, MONTHLY_TRAFFIC ->
                             ByteSizes.format(number(text));
                     case THREADS -> Long.toString(number(text));
                     case UPLOAD ->
@@ -181,7 +183,7 @@ public enum Limit {
      */
     long number(String text) {
         return switch (this) {
-            case MEMORY, VRAM, DISK, MONTHLY_TRAFFIC -> MemorySize.parse(text);
+            case MEMORY, VRAM, DISK, DAILY_WRITES, MONTHLY_TRAFFIC -> MemorySize.parse(text);
             case LOG_DISK, CACHE_DISK -> MemorySize.parseOrZero(text);
             case THREADS -> threads(text);
             case UPLOAD -> uploadRate(text);

@@ -26,6 +26,10 @@ public final class Problems {
         /** The pool has found wrong results. */
         QUARANTINE,
         CONTROLS,
+        /** Other programs need some of the lent memory. */
+        MEMORY,
+        /** The day's disk writes are used up. */
+        WRITES,
         SENSORS,
         /** The machine cannot be kept awake. */
         SLEEP,

@@ -1,10 +1,13 @@
 package coop.sahkar.donor;
 
+import coop.sahkar.worker.agent.config.MemoryUse;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalDouble;
 
-/** What the donor's machine is doing. Each method is called only if a limit needs it. */
+/**
+ * What the donor's machine is doing. Except for its memory, it is read only if a limit needs it.
+ */
 public interface Sensors {
     /** The time since the last keyboard or mouse input; empty if it cannot be read. */
     Optional<Duration> inputIdleTime();
@@ -19,4 +22,6 @@ public interface Sensors {
     OptionalDouble gpuLoad();
 
     boolean isOnBattery();
+
+    MemoryUse memory();
 }

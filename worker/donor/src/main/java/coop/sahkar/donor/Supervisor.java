@@ -1,6 +1,7 @@
 package coop.sahkar.donor;
 
 import coop.sahkar.base.Release;
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -40,6 +41,11 @@ public final class Supervisor implements AutoCloseable {
 
     /** The pause that is announced for an upgrade, so that the pool waits for this worker. */
     private static final long UPGRADE_SECONDS = 120;
+
+    /**
+     * The donor is told when caches have less than one part in this many of the day's writes left.
+     */
+    private static final int USED_UP_DIVISOR = 20;
 
     private static final String HANDING_OVER = "Handing over its sessions before its hours end";
 
@@ -91,6 +97,12 @@ public final class Supervisor implements AutoCloseable {
         /** The bytes that it has sent and received since this process started. */
         long trafficBytes();
 
+        /** Its disk writes of today. */
+        WriteBudget writes();
+
+        /** True if a coordinator has admitted it. */
+        boolean isAttached();
+
         /** What it is doing, as a line for the donor. */
         String activity();
     }
@@ -117,6 +129,7 @@ public final class Supervisor implements AutoCloseable {
     private final Path folder;
     private final Worker worker;
     private final Conditions conditions;
+    private final MemoryPressure memory;
     private final Problems problems;
     private final Time time;
     private final Supplier<ZoneId> zone;
@@ -170,6 +183,8 @@ public final class Supervisor implements AutoCloseable {
         this.upgrade = upgrade;
         this.output = output;
         this.given = readContribution();
+        worker.writes().reset(given.writtenToday());
+        this.memory = new MemoryPressure(sensors);
         this.status = new Status("Starting", given, controls);
         this.retryAtMillis = time.monotonicMillis();
         this.savedAtMillis = retryAtMillis;
@@ -281,10 +296,17 @@ public final class Supervisor implements AutoCloseable {
                         new Release(worker.notice().getSoftware()),
                         controls.number(Limit.AUTO_UPGRADE).orElse(0) == 1,
                         isIdle());
+        memory.sample(time.monotonicMillis(), !worker.layers().isEmpty());
         Optional<String> pause =
-                conditions.pauseReason(now, time.monotonicMillis(), given.trafficBytes());
+                conditions
+                        .pauseReason(now, time.monotonicMillis(), given.trafficBytes())
+                        .or(memory::pauseReason);
         String reason = pause.orElse(upgrading ? "Paused for an upgrade" : "");
-        if (running && (restart || !reason.isEmpty() || wereHoursExtended(now))) {
+        if (running
+                && (restart
+                        || (memory.canLendMore() && isIdle())
+                        || !reason.isEmpty()
+                        || wereHoursExtended(now))) {
             running = false;
             handoverUntil = null;
             worker.announcePause(
@@ -306,7 +328,7 @@ public final class Supervisor implements AutoCloseable {
         }
         if (!running && !released && reason.isEmpty() && time.monotonicMillis() >= retryAtMillis) {
             problems.resolve(Problems.Kind.GPU);
-            worker.start(controls);
+            worker.start(memory.onStart(controls));
             running = true;
             problems.resolve(Problems.Kind.STOPPED);
         }
@@ -357,7 +379,16 @@ public final class Supervisor implements AutoCloseable {
         if (tokens > countedTokens) {
             conditions.onComputed(time.monotonicMillis());
         }
-        given = given.plus(now.toLocalDate(), tokens - countedTokens, bytes - countedBytes);
+        if (now.toLocalDate().isAfter(given.day())) {
+            worker.writes().reset(WriteBudget.Written.NOTHING);
+        }
+        worker.writes().setLimit(controls.number(Limit.DAILY_WRITES));
+        given =
+                given.plus(
+                        now.toLocalDate(),
+                        tokens - countedTokens,
+                        bytes - countedBytes,
+                        worker.writes().written());
         countedTokens = tokens;
         countedBytes = bytes;
     }
@@ -386,6 +417,7 @@ public final class Supervisor implements AutoCloseable {
                                         "Alarm: %s. This does not stop the worker; %s."
                                                 .formatted(alarm, Problems.RECORD_REMEDY)),
                         () -> problems.resolve(Problems.Kind.RECORD));
+        reportShortages();
         PoolNotice notice = worker.notice();
         String warning = dependencyWarning(notice);
         String stopped = pauseReason.isEmpty() ? "Stopped by a problem" : pauseReason;
@@ -399,9 +431,31 @@ public final class Supervisor implements AutoCloseable {
                         running ? notice : notice.toBuilder().setOutage(warning).build(),
                         worker.layers());
         saveState(
-                new WorkerState(pauseReason, controls.pausedUntil(), problems.current(), warning));
+                new WorkerState(
+                        pauseReason,
+                        controls.pausedUntil(),
+                        problems.current(),
+                        warning,
+                        worker.isAttached()));
         if (time.monotonicMillis() - savedAtMillis >= SAVE_MILLIS) {
             saveContribution();
+        }
+    }
+
+    private void reportShortages() {
+        if (running && memory.lendsLess()) {
+            problems.report(
+                    Problems.Kind.MEMORY,
+                    "The worker lends less memory for as long as other programs need it");
+        } else {
+            problems.resolve(Problems.Kind.MEMORY);
+        }
+        if (worker.writes().cacheBytesLeft() < worker.writes().limitBytes() / USED_UP_DIVISOR) {
+            problems.report(
+                    Problems.Kind.WRITES,
+                    "Today's disk writes for cached chats are nearly used up; chats that do not fit in memory are then computed again. 'sahkar limits --daily-writes SIZE' allows more");
+        } else {
+            problems.resolve(Problems.Kind.WRITES);
         }
     }
 
@@ -441,6 +495,6 @@ public final class Supervisor implements AutoCloseable {
         saveContribution();
         Map<Problems.Kind, String> lasting = problems.current();
         lasting.keySet().retainAll(Set.of(Problems.Kind.STOPPED));
-        saveState(new WorkerState("", Instant.EPOCH, lasting, ""));
+        saveState(new WorkerState("", Instant.EPOCH, lasting, "", false));
     }
 }

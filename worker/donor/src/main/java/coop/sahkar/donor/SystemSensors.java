@@ -1,6 +1,7 @@
 package coop.sahkar.donor;
 
 import coop.sahkar.worker.agent.config.Machine;
+import coop.sahkar.worker.agent.config.MemoryUse;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -112,6 +113,11 @@ public final class SystemSensors implements Sensors {
                         .filter(value -> value >= 0)
                         .map(value -> value / 100)
                         .max();
+    }
+
+    @Override
+    public MemoryUse memory() {
+        return MemoryUse.read();
     }
 
     @Override

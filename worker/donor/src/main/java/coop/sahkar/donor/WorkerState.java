@@ -16,12 +16,14 @@ import java.util.TreeMap;
  * @param appliedPause the end of the donor's pause that it has last read
  * @param problems its current problems
  * @param pauseWarning which models are down while it is paused; empty if none
+ * @param attached whether a coordinator has admitted it
  */
 public record WorkerState(
         String pauseReason,
         Instant appliedPause,
         Map<Problems.Kind, String> problems,
-        String pauseWarning) {
+        String pauseWarning,
+        boolean attached) {
     private static final String FILE = "state";
 
     /** Reads the state; empty if no worker of this release has run here. */
@@ -36,7 +38,8 @@ public record WorkerState(
                             values.getOrDefault("pause-reason", ""),
                             Instant.ofEpochMilli(PropertyFiles.number(values, "applied-pause")),
                             problems,
-                            values.getOrDefault("pause-warning", ""));
+                            values.getOrDefault("pause-warning", ""),
+                            Boolean.parseBoolean(values.get("attached")));
                 });
     }
 
@@ -48,6 +51,8 @@ public record WorkerState(
                                 pauseReason,
                                 "pause-warning",
                                 pauseWarning,
+                                "attached",
+                                Boolean.toString(attached),
                                 "applied-pause",
                                 Long.toString(appliedPause.toEpochMilli())));
         problems.forEach((kind, message) -> values.put(key(kind), message));

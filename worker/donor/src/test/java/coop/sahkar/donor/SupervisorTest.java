@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.base.Release;
 import coop.sahkar.donor.AutoUpgrade.Health;
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.worker.agent.config.MemoryUse;
 import coop.sahkar.worker.agent.config.WorkerException;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -56,6 +58,7 @@ class SupervisorTest {
         PoolNotice notice = PoolNotice.getDefaultInstance();
         long tokens;
         long bytes;
+        final WriteBudget writes = new WriteBudget();
         boolean moved;
         boolean unloadedChats;
         Health health = Health.PENDING;
@@ -127,7 +130,17 @@ class SupervisorTest {
 
         @Override
         public String layers() {
-            return "";
+            return runningWith == null ? "" : "layers 0 to 3";
+        }
+
+        @Override
+        public WriteBudget writes() {
+            return writes;
+        }
+
+        @Override
+        public boolean isAttached() {
+            return runningWith != null;
         }
 
         @Override
@@ -207,6 +220,19 @@ class SupervisorTest {
         double cpu;
         double gpu;
         boolean battery;
+        long othersGib = 4;
+        long shardsGib = 16;
+
+        @Override
+        public MemoryUse memory() {
+            long own =
+                    worker.runningWith == null
+                            ? 0
+                            : Math.min(
+                                    shardsGib << 30,
+                                    worker.runningWith.number(Limit.MEMORY).orElse(Long.MAX_VALUE));
+            return new MemoryUse(32L << 30, ((32 - othersGib) << 30) - own, own);
+        }
 
         @Override
         public Optional<Duration> inputIdleTime() {
@@ -264,6 +290,7 @@ class SupervisorTest {
         worker.runningWith = null;
         worker.tokens = 0;
         worker.bytes = 0;
+        worker.writes.reset(WriteBudget.Written.NOTHING);
         start();
     }
 
@@ -697,5 +724,59 @@ class SupervisorTest {
 
         offer("1.2.0");
         assertThat(installer.calls).containsExactly("download");
+    }
+
+    private String afterSamples(int count) throws InterruptedException {
+        for (int i = 1; i < count; i++) {
+            after(SAMPLE);
+        }
+        return after(SAMPLE);
+    }
+
+    private long lentGib() {
+        return Objects.requireNonNull(worker.runningWith).number(Limit.MEMORY).orElseThrow() >> 30;
+    }
+
+    @Test
+    void memoryThatOthersNeedIsGivenBackAndLentAgainLater() throws Exception {
+        set(Limit.MEMORY, "16G");
+        machine.othersGib = 16;
+        assertThat(afterSustainedLoad()).isEqualTo("Paused while other programs need the memory");
+        machine.othersGib = 4;
+        assertThat(afterSamples(MemoryPressure.RECOVERY_SAMPLES)).isEqualTo("Serving");
+        assertThat(lentGib()).isEqualTo(16);
+
+        machine.othersGib = 16;
+        assertThat(afterSamples(100)).startsWith("Paused");
+        assertThat(after(Duration.ofMillis(MemoryPressure.PAUSE_MILLIS))).isEqualTo("Serving");
+        assertThat(lentGib()).isEqualTo(11);
+        assertThat(problems.current()).containsKey(Problems.Kind.MEMORY);
+        int starts = worker.starts;
+        afterSamples(100);
+        assertThat(worker.starts).isEqualTo(starts);
+
+        machine.othersGib = 4;
+        afterSamples(MemoryPressure.RECOVERY_SAMPLES);
+        assertThat(lentGib()).isEqualTo(16);
+        assertThat(problems.current()).isEmpty();
+    }
+
+    @Test
+    void aDonorMayLendAllFreeMemory() throws Exception {
+        machine.shardsGib = 28;
+        assertThat(afterSamples(10)).isEqualTo("Serving");
+    }
+
+    @Test
+    void theDaysWritesOutlastARestartAndEndAtMidnight() throws Exception {
+        set(Limit.DAILY_WRITES, "10G");
+        worker.writes.onCacheWrite(5L << 30);
+        restartProcess();
+        assertThat(worker.writes.cacheBytesLeft()).isZero();
+        assertThat(problems.current()).containsKey(Problems.Kind.WRITES);
+
+        after(Duration.ofHours(12));
+        assertThat(worker.writes.cacheBytesLeft()).isEqualTo(5L << 30);
+        assertThat(problems.current()).isEmpty();
     }
 }

@@ -9,6 +9,7 @@ import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.TensorService;
 import coop.sahkar.model.store.disk.TensorStore;
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Capabilities;
@@ -53,12 +54,12 @@ import coop.sahkar.worker.agent.control.PoolFinder;
 import coop.sahkar.worker.agent.control.RecordMonitor;
 import coop.sahkar.worker.agent.control.RepairClient;
 import coop.sahkar.worker.agent.control.TicketKeys;
+import coop.sahkar.worker.agent.host.DiskReclaimer;
 import coop.sahkar.worker.agent.host.GpuAllocator;
 import coop.sahkar.worker.agent.host.HostOptions;
 import coop.sahkar.worker.agent.host.HostPorts;
 import coop.sahkar.worker.agent.host.HostedHeads;
 import coop.sahkar.worker.agent.host.LlamaLoader;
-import coop.sahkar.worker.agent.host.ModelRemover;
 import coop.sahkar.worker.agent.host.ShardFetcher;
 import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.host.SharedManifests;
@@ -128,7 +129,7 @@ public final class WorkerNode implements AutoCloseable {
     private final TensorStore store;
     private final ShardHost host;
     private final WorkerCache cache;
-    private final ModelRemover remover;
+    private final DiskReclaimer reclaimer;
     private final ControlLinks links;
     private final LineMonitor line;
     private final KnownCoordinators coordinators;
@@ -162,7 +163,11 @@ public final class WorkerNode implements AutoCloseable {
                 WorkerIdentity.open(options.data(), options.name(), new SecureRandom());
         WorkerCache cache =
                 new WorkerCache(
-                        options.data(), options.logDiskBytes(), options.cacheDiskBytes(), time);
+                        options.data(),
+                        options.logDiskBytes(),
+                        options.cacheDiskBytes(),
+                        new WriteBudget(),
+                        time);
         return start(
                 options,
                 identity.workerId(),
@@ -225,8 +230,8 @@ public final class WorkerNode implements AutoCloseable {
         this.coordinators = KnownCoordinators.load(options.data());
         LlamaLibrary library = selectLibrary();
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
-        this.remover = new ModelRemover(store, cache, time);
-        resources.add(remover);
+        this.reclaimer = new DiskReclaimer(store, cache, time);
+        resources.add(reclaimer);
 
         this.certificate = WorkerCertificate.open(options, workerId, time);
         resources.add(certificate);
@@ -244,7 +249,7 @@ public final class WorkerNode implements AutoCloseable {
         this.localAddress = localAddress(port);
         this.gpus = new GpuAllocator(library, options, listener);
         this.gpuBytesPerSecond = gpus.isUsable() ? measureGpuSpeed(library) : 0;
-        store.setMaxBytes(options.diskLimitBytes(gpus.lentBytes(), store.availableBytes()));
+        limitDisk();
         this.self = self(workerId, port, library);
         HostOptions hostOptions = hostOptions(library);
         this.links = newControlLinks(library, random);
@@ -273,6 +278,12 @@ public final class WorkerNode implements AutoCloseable {
         this.metricsUrl = startMetrics(resources);
         opened.addAll(resources);
         start();
+    }
+
+    private void limitDisk() {
+        store.setMaxBytes(options.diskLimitBytes(gpus.lentBytes(), store.availableBytes()));
+        cache.writes().setLayerSpace(store.maxBytes());
+        store.limitWrites(cache.writes());
     }
 
     private void start() {
@@ -622,7 +633,7 @@ public final class WorkerNode implements AutoCloseable {
                 host.assign(desired);
                 host.prefetch(coordinator, AssignmentAdapter.prefetches(assignment));
                 if (assignment.hasPrefetches()) {
-                    remover.setRemoved(assignment.getRemovedModelsList());
+                    reclaimer.setRemoved(assignment.getRemovedModelsList());
                 }
                 if (assignment.hasChecks()) {
                     onChecks(coordinator, assignment.getChecks());

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.boundarylog;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import java.io.IOException;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
@@ -8,6 +9,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -40,11 +42,33 @@ public final class LogDisk {
     private final PageFile.Factory files;
     private final Executor writer;
     private final int pageBytes;
+    private final WriteBudget writes;
+    private final LongSupplier spareBytes;
+
+    /** As of the last {@link #trim}. Guarded by the lock of the logs. */
+    private boolean ownerNeedsSpace;
+
     private final AtomicInteger freePages;
     private final AtomicInteger pendingWrites = new AtomicInteger();
     private final AtomicBoolean failed = new AtomicBoolean();
 
     LogDisk(PageFile.Factory files, Executor writer, int pageBytes, long capacityBytes) {
+        this(files, writer, pageBytes, capacityBytes, new WriteBudget(), () -> Long.MAX_VALUE);
+    }
+
+    /**
+     * Creates a disk that stays within a day's writes, and within the space that its owner can
+     * spare.
+     */
+    LogDisk(
+            PageFile.Factory files,
+            Executor writer,
+            int pageBytes,
+            long capacityBytes,
+            WriteBudget writes,
+            LongSupplier spareBytes) {
+        this.writes = writes;
+        this.spareBytes = spareBytes;
         this.files = files;
         this.writer = writer;
         this.pageBytes = pageBytes;
@@ -94,7 +118,27 @@ public final class LogDisk {
     }
 
     boolean canWrite() {
-        return !failed.get();
+        return !failed.get() && !ownerNeedsSpace && writes.cacheBytesLeft() >= pageBytes;
+    }
+
+    void onWrite(int bytes) {
+        writes.onCacheWrite(bytes);
+    }
+
+    /** Deletes the cheapest logs while other programs need their space. */
+    void trim() {
+        long missingBytes = -spareBytes.getAsLong();
+        ownerNeedsSpace = missingBytes > 0;
+        for (LogFile file :
+                openFiles.stream()
+                        .filter(each -> ownerNeedsSpace && !each.isEmpty())
+                        .sorted(CHEAPEST_FIRST)
+                        .toList()) {
+            if (missingBytes > 0) {
+                missingBytes -= (long) file.pageCount() * pageBytes;
+                file.truncate(0);
+            }
+        }
     }
 
     /** Queues a page write, or runs it if the queue is full; false if the writer has stopped. */

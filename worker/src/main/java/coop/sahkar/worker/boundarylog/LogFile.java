@@ -90,6 +90,7 @@ final class LogFile {
         }
         LogPage page = new LogPage(frames, slots.nextClearBit(0));
         slots.set(page.slot());
+        disk.onWrite(page.size());
         pages.put(page.firstPosition(), page);
         Output target = output == null ? new Output() : output;
         output = target;

@@ -1,5 +1,7 @@
 package coop.sahkar.worker.boundarylog;
 
+import coop.sahkar.model.store.disk.FreeSpace;
+import coop.sahkar.model.store.disk.WriteBudget;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -57,7 +59,8 @@ public final class LogStorage implements AutoCloseable {
      * @param diskBytes limit for all files together, which never take more than half of the space
      *     that is free now; 0 for memory only
      */
-    public static LogStorage open(Path directory, long memoryBytes, long diskBytes) {
+    public static LogStorage open(
+            Path directory, long memoryBytes, long diskBytes, WriteBudget writes) {
         long capacityBytes;
         try {
             PrivateFile.prepare(directory);
@@ -77,7 +80,13 @@ public final class LogStorage implements AutoCloseable {
         PageFile.Factory files = () -> PrivateFile.create(directory);
         return new LogStorage(
                 memoryBytes,
-                new LogDisk(files, writer, PrivateFile.PAGE_BYTES, capacityBytes),
+                new LogDisk(
+                        files,
+                        writer,
+                        PrivateFile.PAGE_BYTES,
+                        capacityBytes,
+                        writes,
+                        () -> FreeSpace.spareBytes(directory)),
                 writer);
     }
 
@@ -109,6 +118,13 @@ public final class LogStorage implements AutoCloseable {
     /** Creates the spill file for one log; null if there is no disk. */
     @Nullable LogFile newFile() {
         return disk == null ? null : new LogFile(disk);
+    }
+
+    /** Gives disk space back if the machine's owner needs it. */
+    public synchronized void trim() {
+        if (disk != null) {
+            disk.trim();
+        }
     }
 
     /** Stops the writer thread. All logs must already be closed. */

@@ -2,6 +2,7 @@ package coop.sahkar.worker.diskcache;
 
 import static coop.sahkar.worker.boundarylog.PrivateFile.PAGE_BYTES;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.worker.boundarylog.PageFile;
 import coop.sahkar.worker.boundarylog.PrivateFile;
 import coop.sahkar.worker.stage.KvDisk.KvFile;
@@ -9,12 +10,16 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.SequencedSet;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongSupplier;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,6 +43,7 @@ public final class DiskCache {
     private final PageFile.Factory factory;
     private final LongSupplier freeBytes;
     private final long budgetBytes;
+    private final WriteBudget writes;
     private final AtomicLong writtenBytes = new AtomicLong();
     private final AtomicLong readBytes = new AtomicLong();
 
@@ -70,14 +76,19 @@ public final class DiskCache {
      *
      * @param freeBytes supplies the disk's free space
      */
-    public DiskCache(PageFile.Factory factory, LongSupplier freeBytes, long budgetBytes) {
+    public DiskCache(
+            PageFile.Factory factory,
+            LongSupplier freeBytes,
+            long budgetBytes,
+            WriteBudget writes) {
+        this.writes = writes;
         this.factory = factory;
         this.freeBytes = freeBytes;
         this.budgetBytes = budgetBytes;
     }
 
     /** Creates a cache of {@link PrivateFile}s in a dedicated directory, and deletes leftovers. */
-    public static DiskCache open(Path directory, long budgetBytes) {
+    public static DiskCache open(Path directory, long budgetBytes, WriteBudget writes) {
         try {
             PrivateFile.prepare(directory);
         } catch (IOException e) {
@@ -85,7 +96,10 @@ public final class DiskCache {
         }
         Path parent = directory.resolve("..").normalize();
         return new DiskCache(
-                () -> PrivateFile.create(directory), parent.toFile()::getUsableSpace, budgetBytes);
+                () -> PrivateFile.create(directory),
+                parent.toFile()::getUsableSpace,
+                budgetBytes,
+                writes);
     }
 
     /** Applies the pool's policy. Turning the tier off deletes all files. */
@@ -117,14 +131,13 @@ public final class DiskCache {
     }
 
     /**
-     * Creates a file; null if the tier is off, or the bytes would not fit after all evictions.
+     * Creates a file; null if the tier is off, or the bytes exceed the day's writes or would not
+     * fit after all evictions.
      *
      * @param onProgress called after each page that is written or read
      */
     public synchronized @Nullable KvFile create(long bytes, Runnable onProgress) {
-        long pinnedBytes =
-                files.stream().filter(f -> f.pinned).mapToLong(f -> f.reservedBytes).sum();
-        if (!isEnabled() || bytes > capacityBytes() - pinnedBytes) {
+        if (!mayWrite(bytes, bytes)) {
             return null;
         }
         try {
@@ -137,6 +150,22 @@ public final class DiskCache {
         } catch (IOException e) {
             countFailure(e);
             return null;
+        }
+    }
+
+    private boolean mayWrite(long bytes, long fileBytes) {
+        long pinnedBytes =
+                files.stream().filter(f -> f.pinned).mapToLong(f -> f.reservedBytes).sum();
+        return isEnabled()
+                && fileBytes <= capacityBytes() - pinnedBytes
+                && bytes <= writes.cacheBytesLeft();
+    }
+
+    /** Deletes the oldest files while other programs need their space. */
+    public synchronized void trim() {
+        long capacityBytes = capacityBytes();
+        while (usedBytes > Math.max(0, capacityBytes)) {
+            evictOldest();
         }
     }
 
@@ -193,7 +222,12 @@ public final class DiskCache {
     private final class CacheFile implements KvFile {
         private final PageFile pages;
         private final Runnable onProgress;
-        private final List<Long> partOffsets = new ArrayList<>();
+
+        /** The numbers of its pages, by part. */
+        private final Map<Integer, int[]> partPages = new HashMap<>();
+
+        private final BitSet usedPages = new BitSet();
+        private int parts;
         private long reservedBytes;
         private volatile boolean pinned;
         private volatile boolean deleted;
@@ -205,44 +239,83 @@ public final class DiskCache {
 
         @Override
         public boolean append(MemorySegment part) {
-            long start = reservedBytes;
-            partOffsets.add(start);
-            return reserve(this, Math.ceilDiv(part.byteSize(), PAGE_BYTES) * PAGE_BYTES)
+            int[] numbers = new int[Math.toIntExact(Math.ceilDiv(part.byteSize(), PAGE_BYTES))];
+            for (int i = 0; i < numbers.length; i++) {
+                numbers[i] = usedPages.nextClearBit(0);
+                usedPages.set(numbers[i]);
+            }
+            partPages.put(parts++, numbers);
+            return reserve(
+                            this,
+                            Math.max(0, (long) usedPages.length() * PAGE_BYTES - reservedBytes))
                     && forEachPage(
                             part,
+                            numbers,
                             (memory, buffer, offset) -> {
                                 MemorySegment.ofBuffer(buffer).copyFrom(memory);
-                                pages.write(buffer, start + offset);
+                                pages.write(buffer, offset);
                                 writtenBytes.addAndGet(memory.byteSize());
+                                writes.onCacheWrite(memory.byteSize());
                             });
         }
 
         @Override
         public boolean read(int part, MemorySegment target) {
-            long start = partOffsets.get(part);
             return forEachPage(
                     target,
+                    Objects.requireNonNull(partPages.get(part)),
                     (memory, buffer, offset) -> {
-                        pages.read(buffer, start + offset);
+                        pages.read(buffer, offset);
                         memory.copyFrom(MemorySegment.ofBuffer(buffer.flip()));
                         readBytes.addAndGet(memory.byteSize());
                     });
         }
 
         /** Pages pass through a heap buffer, since the JDK's AES-GCM is fastest on arrays. */
-        private boolean forEachPage(MemorySegment part, PageTransfer transfer) {
+        private boolean forEachPage(MemorySegment part, int[] numbers, PageTransfer transfer) {
             ByteBuffer buffer = ByteBuffer.allocate((int) Math.min(PAGE_BYTES, part.byteSize()));
             try {
                 for (long offset = 0; offset < part.byteSize() && !deleted; offset += PAGE_BYTES) {
                     int length = (int) Math.min(PAGE_BYTES, part.byteSize() - offset);
                     transfer.run(
-                            part.asSlice(offset, length), buffer.clear().limit(length), offset);
+                            part.asSlice(offset, length),
+                            buffer.clear().limit(length),
+                            (long) numbers[(int) (offset / PAGE_BYTES)] * PAGE_BYTES);
                     onProgress.run();
                 }
             } catch (IOException e) {
                 onFailure(this, e);
             }
             return !deleted;
+        }
+
+        @Override
+        public void free(int part) {
+            IntStream.of(Objects.requireNonNull(partPages.remove(part))).forEach(usedPages::clear);
+        }
+
+        @Override
+        public void markRedundant() {
+            synchronized (DiskCache.this) {
+                pinned = false;
+                if (!deleted) {
+                    files.addFirst(this);
+                }
+            }
+        }
+
+        @Override
+        public boolean extend(long bytes) {
+            synchronized (DiskCache.this) {
+                boolean allowed =
+                        !deleted
+                                && mayWrite(
+                                        bytes, (long) usedPages.cardinality() * PAGE_BYTES + bytes);
+                if (allowed) {
+                    files.addLast(this);
+                }
+                return allowed;
+            }
         }
 
         @Override

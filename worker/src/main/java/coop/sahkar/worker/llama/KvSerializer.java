@@ -1,7 +1,12 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.worker.stage.ImageSpans;
 import java.lang.foreign.MemorySegment;
-import java.util.function.BooleanSupplier;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Saves and restores the KV of a context's sequences, in parts of consecutive positions.
@@ -9,83 +14,126 @@ import java.util.function.BooleanSupplier;
  * <p>llama.cpp serializes a whole sequence into one buffer, which would be a second copy of a long
  * chat's KV cache, and omits the positions before the {@link SlidingWindow}. So a scratch sequence
  * takes over all cells, and the sequence itself holds one part at a time. It cannot be the other
- * way round, since llama.cpp serializes only sequences within the context's limit. A recurrent
- * state cannot be split, so the sequence of a hybrid model is one part.
+ * way round, since llama.cpp serializes only sequences within the context's limit. A hybrid model's
+ * recurrent state follows as a part of its own.
  */
 final class KvSerializer {
     /** Makes parts of about 10 MB for a stage whose chat of 40,000 tokens has 1.5 GB. */
     static final int MAX_PART_POSITIONS = 256;
 
+    /** Other hybrids may have a sliding window or an indexer's cache too, and are one part. */
+    private static final Set<String> SPLITTABLE_HYBRIDS =
+            Set.of(
+                    "qwen35",
+                    "qwen35moe",
+                    "qwen3next",
+                    "granitehybrid",
+                    "nemotron_h",
+                    "nemotron_h_moe");
+
     private final LlamaAbi abi;
     private final ContextBindings calls;
     private final MemorySegment context;
     private final SlidingWindow window;
-    private final int partPositions;
+    private final @Nullable RecurrentCheckpoints checkpoints;
+    private final boolean splittable;
 
     KvSerializer(
-            LlamaLibrary library, MemorySegment context, SlidingWindow window, boolean splittable) {
-        this.abi = library.abi();
-        this.calls = library.contexts();
+            LlamaModel model,
+            MemorySegment context,
+            SlidingWindow window,
+            @Nullable RecurrentCheckpoints checkpoints) {
+        this.abi = model.library().abi();
+        this.calls = model.library().contexts();
         this.context = context;
         this.window = window;
-        this.partPositions =
-                splittable ? Math.min(MAX_PART_POSITIONS, window.positions()) : Integer.MAX_VALUE;
+        this.checkpoints = checkpoints;
+        this.splittable =
+                !model.needsSeparateCaches()
+                        && (checkpoints == null
+                                || SPLITTABLE_HYBRIDS.contains(model.architectureId()));
     }
 
-    int partPositions() {
-        return partPositions;
+    /** Divides a sequence into parts, and keeps those of its file that are still valid. */
+    List<PartRange> divide(int sequence, ImageSpans images, int length, PartFile file) {
+        int windowFirst = window.first(sequence);
+        file.retain(images, length, windowFirst);
+        List<PartRange> ranges = new ArrayList<>();
+        if (splittable) {
+            ranges.addAll(
+                    file.divide(
+                            images.ropeEnd(length),
+                            Math.min(MAX_PART_POSITIONS, window.positions()),
+                            windowFirst));
+        }
+        if (!splittable || checkpoints != null) {
+            ranges.add(PartRange.WHOLE);
+        }
+        return ranges;
     }
 
-    /**
-     * Returns the serialized size of a sequence whose positions in llama.cpp end at {@code end}.
-     */
-    long bytes(int sequence, int end) {
+    /** Returns about the serialized size of a sequence. */
+    long bytes(int sequence, List<PartRange> ranges) {
+        if (window.positions() == SlidingWindow.NONE) {
+            return calls.stateBytes(context, sequence);
+        }
         long[] total = {0};
         forEachPart(
                 sequence,
-                end,
-                () -> {
+                ranges,
+                _ -> {
                     total[0] += calls.stateBytes(context, sequence);
                     return true;
                 });
         return total[0];
     }
 
-    /** Adds a sequence's parts to {@code target}, and leaves it unchanged; false on failure. */
-    boolean save(int sequence, int end, StateParts target) {
+    /**
+     * Adds a sequence's parts to {@code target}; false on failure. It loses only its {@link
+     * RecurrentCheckpoints}.
+     */
+    boolean save(int sequence, List<PartRange> ranges, StateParts target) {
         return forEachPart(
                 sequence,
-                end,
-                () ->
-                        target.add(
-                                calls.stateBytes(context, sequence),
-                                state ->
-                                        calls.readState(context, state, sequence)
-                                                == state.byteSize()));
+                ranges,
+                range ->
+                        target.reuse(range)
+                                || target.add(
+                                        range,
+                                        calls.stateBytes(context, sequence),
+                                        state ->
+                                                calls.readState(context, state, sequence)
+                                                        == state.byteSize()));
     }
 
     /**
      * Restores the parts below {@code end} into an empty sequence; returns false and leaves it
      * empty if the KV cache is full or a part is lost.
      */
-    boolean restore(StateParts saved, int end, int sequence) {
+    boolean restore(StateParts saved, List<PartRange> ranges, int end, int sequence) {
         boolean restored = true;
-        boolean split = end > partPositions;
-        for (int part = 0; restored && part < Math.ceilDiv(end, partPositions); part++) {
+        boolean split = ranges.size() > 1;
+        for (int part = 0;
+                restored && part < ranges.size() && ranges.get(part).first() < end;
+                part++) {
             restored =
                     saved.read(
                             part,
                             state ->
                                     calls.writeState(context, state, sequence) == state.byteSize());
+            PartRange range = ranges.get(part);
+            if (range.storedEnd() > range.end()) {
+                abi.truncate(context, sequence, range.end());
+            }
             if (restored) {
                 window.pin(sequence);
             }
             if (split) {
-                move(sequence, window.scratch());
+                move(sequence, scratch(sequence));
             }
         }
         if (split) {
-            move(window.scratch(), sequence);
+            move(scratch(sequence), sequence);
         }
         if (!restored) {
             window.truncate(sequence, 0);
@@ -94,19 +142,31 @@ final class KvSerializer {
     }
 
     /** Makes the sequence hold each part in turn, until {@code action} returns false. */
-    private boolean forEachPart(int sequence, int end, BooleanSupplier action) {
-        if (end <= partPositions) {
-            return action.getAsBoolean();
+    private boolean forEachPart(int sequence, List<PartRange> ranges, Predicate<PartRange> action) {
+        if (ranges.size() == 1) {
+            return action.test(ranges.getFirst());
         }
-        move(sequence, window.scratch());
+        if (checkpoints != null) {
+            checkpoints.discardAfter(sequence, 0);
+        }
+        move(sequence, scratch(sequence));
         boolean succeeded = true;
-        for (int first = 0; succeeded && first < end; first += partPositions) {
-            abi.copy(context, window.scratch(), sequence, first, first + partPositions);
-            succeeded = action.getAsBoolean();
+        for (int part = 0; succeeded && part < ranges.size(); part++) {
+            PartRange range = ranges.get(part);
+            // Any range, even an empty one, brings the recurrent state along.
+            abi.copy(context, scratch(sequence), sequence, range.first(), range.end());
+            if (checkpoints != null && !range.isWhole()) {
+                checkpoints.dropState(sequence);
+            }
+            succeeded = action.test(range);
             abi.truncate(context, sequence, 0);
         }
-        move(window.scratch(), sequence);
+        move(scratch(sequence), sequence);
         return succeeded;
+    }
+
+    private int scratch(int sequence) {
+        return checkpoints == null ? window.scratch() : checkpoints.scratch(sequence);
     }
 
     private void move(int from, int to) {

@@ -1,8 +1,10 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.worker.stage.DiskCopy;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -10,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * sliding window.
  *
  * @param format names the layers and the KV type; only a stage with the same can restore it
- * @param partPositions the positions in each part but the last
+ * @param ranges those of the sequence's states
  * @param parts the sequence's states, followed by the one that {@code mtp} refers to
  * @param mtp the sequence in the multi-token prediction block; null if it was not saved
  */
@@ -19,7 +21,7 @@ record LlamaOffloadedKv(
         int positions,
         int minRollback,
         ImageSpans images,
-        int partPositions,
+        List<PartRange> ranges,
         StateParts parts,
         MtpDrafter.@Nullable Saved mtp)
         implements OffloadedKv {
@@ -30,10 +32,16 @@ record LlamaOffloadedKv(
      */
     @Override
     public int positionsToRestore(int wanted) {
-        long wholeParts = (long) Math.ceilDiv(wanted, partPositions) * partPositions;
-        return images.isEmpty() && wanted >= minRollback
-                ? (int) Math.min(positions, wholeParts)
-                : positions;
+        if (images.isEmpty() && wanted >= minRollback && !ranges.getLast().isWhole()) {
+            int needed = wanted;
+            for (PartRange range : ranges) {
+                needed = Math.max(needed, range.storedEnd());
+                if (range.end() >= needed) {
+                    return range.end();
+                }
+            }
+        }
+        return positions;
     }
 
     /** The few hidden states of {@link #mtp} always stay in memory, and are not counted. */
@@ -55,6 +63,11 @@ record LlamaOffloadedKv(
     @Override
     public boolean isLost() {
         return parts.isLost();
+    }
+
+    @Override
+    public DiskCopy takeDiskCopy() {
+        return parts.takeFile();
     }
 
     @Override

@@ -7,6 +7,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.WindowProfile;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.Contention;
+import coop.sahkar.worker.stage.DiskCopy;
 import coop.sahkar.worker.stage.ImageSpan;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvCacheFullException;
@@ -22,6 +23,7 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Objects;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
@@ -109,8 +111,7 @@ public final class LlamaStage implements Stage {
                         model.slidingWindow(),
                         windowCells(model, options),
                         lengths);
-        serializer =
-                new KvSerializer(library, context, window, checkpoints == null && !separateCaches);
+        serializer = new KvSerializer(model, context, window, checkpoints);
         shape =
                 new StageShape(
                         span,
@@ -570,25 +571,28 @@ public final class LlamaStage implements Stage {
             return null;
         }
         long bytes = states.bytes(context, sequence);
-        StateParts parts = bytes > 0 ? allocator.allocate(bytes) : null;
+        StateParts parts = bytes > 0 ? allocator.allocate(new PartFile(), bytes) : null;
         if (parts == null) {
             return null;
         }
-        if (!parts.add(bytes, state -> states.save(context, state, sequence))) {
+        if (!parts.add(PartRange.WHOLE, bytes, state -> states.save(context, state, sequence))) {
             parts.close();
             return null;
         }
-        return describe(sequence, parts, null);
+        return describe(sequence, List.of(PartRange.WHOLE), parts, null);
     }
 
     private LlamaOffloadedKv describe(
-            int sequence, StateParts parts, MtpDrafter.@Nullable Saved block) {
+            int sequence,
+            List<PartRange> ranges,
+            StateParts parts,
+            MtpDrafter.@Nullable Saved block) {
         return new LlamaOffloadedKv(
                 kvFormat,
                 lengths[sequence],
                 window.minRollback(sequence),
                 images[sequence],
-                serializer.partPositions(),
+                ranges,
                 parts,
                 block);
     }
@@ -644,7 +648,7 @@ public final class LlamaStage implements Stage {
 
     /** Between separate caches, llama.cpp would defer a copy until the next batch. */
     private boolean copyThroughHost(int from, int to) {
-        try (LlamaOffloadedKv copy = save(from, _ -> new StateParts(null))) {
+        try (LlamaOffloadedKv copy = save(from, inMemory(Long.MAX_VALUE), new PartFile())) {
             return copy != null && restore(copy, to, copy.positions());
         }
     }
@@ -693,18 +697,30 @@ public final class LlamaStage implements Stage {
     /** {@inheritDoc} A hybrid model loses its {@link RecurrentCheckpoints}. */
     @Override
     public @Nullable OffloadedKv offload(int sequence, long maxBytes) {
-        return offloadTo(sequence, inMemory(maxBytes));
+        return offload(sequence, maxBytes, null);
     }
 
     @Override
     public @Nullable OffloadedKv offload(int sequence, KvDisk disk) {
-        return offloadTo(sequence, onDisk(disk));
+        return offload(sequence, disk, null);
     }
 
-    private @Nullable OffloadedKv offloadTo(int sequence, Allocator allocator) {
+    @Override
+    public @Nullable OffloadedKv offload(int sequence, long maxBytes, @Nullable DiskCopy copy) {
+        return offloadTo(sequence, inMemory(maxBytes), copy);
+    }
+
+    @Override
+    public @Nullable OffloadedKv offload(int sequence, KvDisk disk, @Nullable DiskCopy copy) {
+        return offloadTo(sequence, onDisk(disk), copy);
+    }
+
+    private @Nullable OffloadedKv offloadTo(
+            int sequence, Allocator allocator, @Nullable DiskCopy copy) {
         requireOwner();
         requireSequence(sequence);
-        LlamaOffloadedKv offloaded = save(sequence, allocator);
+        LlamaOffloadedKv offloaded =
+                save(sequence, allocator, copy instanceof PartFile file ? file : new PartFile());
         if (offloaded != null) {
             truncate(sequence, 0);
         }
@@ -713,35 +729,33 @@ public final class LlamaStage implements Stage {
 
     /** Finds space for a serialized sequence. */
     private interface Allocator {
-        @Nullable StateParts allocate(long bytes);
+        @Nullable StateParts allocate(PartFile file, long bytes);
     }
 
     private static Allocator inMemory(long maxBytes) {
-        return bytes -> bytes > maxBytes ? null : new StateParts(null);
+        return (file, bytes) -> bytes > maxBytes ? null : new StateParts(file, false);
     }
 
     private static Allocator onDisk(KvDisk disk) {
-        return bytes -> {
-            KvDisk.KvFile file = disk.create(bytes);
-            return file == null ? null : new StateParts(file);
-        };
+        return (file, bytes) -> file.open(disk, bytes) ? new StateParts(file, true) : null;
     }
 
-    private @Nullable LlamaOffloadedKv save(int sequence, Allocator allocator) {
+    private @Nullable LlamaOffloadedKv save(int sequence, Allocator allocator, PartFile file) {
         if (lengths[sequence] == 0 || !canSerialize()) {
             return null;
         }
         window.prune(sequence); // so that there is always room to restore it
-        int end = images[sequence].ropeEnd(lengths[sequence]);
-        long bytes = serializer.bytes(sequence, end);
+        List<PartRange> ranges =
+                serializer.divide(sequence, images[sequence], lengths[sequence], file);
+        long bytes = serializer.bytes(sequence, ranges);
         long mtpBytes = mtp == null ? 0 : mtp.savedBytes(sequence);
-        StateParts parts = bytes > 0 ? allocator.allocate(bytes + mtpBytes) : null;
+        StateParts parts = bytes > 0 ? allocator.allocate(file, bytes + mtpBytes) : null;
         if (parts == null) {
             return null;
         }
-        boolean saved = serializer.save(sequence, end, parts);
+        boolean saved = serializer.save(sequence, ranges, parts);
         MtpDrafter.Saved block = saved && mtp != null ? mtp.save(sequence, parts) : null;
-        LlamaOffloadedKv offloaded = describe(sequence, parts, block);
+        LlamaOffloadedKv offloaded = describe(sequence, ranges, parts, block);
         if (!saved || offloaded.isLost()) {
             offloaded.close();
             return null;
@@ -763,8 +777,9 @@ public final class LlamaStage implements Stage {
         int end = offloaded.images().ropeEnd(length);
         StateParts parts = offloaded.parts();
         window.makeRoom(window.prunedCells());
-        if (!serializer.restore(parts, end, sequence)
-                && !(library.abi().compact(context) && serializer.restore(parts, end, sequence))) {
+        if (!serializer.restore(parts, offloaded.ranges(), end, sequence)
+                && !(library.abi().compact(context)
+                        && serializer.restore(parts, offloaded.ranges(), end, sequence))) {
             return false;
         }
         images[sequence] = offloaded.images();

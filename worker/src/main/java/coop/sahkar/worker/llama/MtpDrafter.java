@@ -290,6 +290,7 @@ final class MtpDrafter implements AutoCloseable {
     @Nullable Saved save(int sequence, StateParts parts) {
         if (!active
                 || !parts.add(
+                        PartRange.WHOLE,
                         savedBytes(sequence),
                         kv -> calls.readState(context, kv, sequence) == kv.byteSize())) {
             return null;

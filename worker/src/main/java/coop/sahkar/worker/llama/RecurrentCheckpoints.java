@@ -139,6 +139,19 @@ final class RecurrentCheckpoints {
         }
     }
 
+    /** A sequence that is empty once this one's checkpoints are discarded. */
+    int scratch(int sequence) {
+        return checkpointId(sequence, ROW);
+    }
+
+    /**
+     * Removes the recurrent state of a sequence without checkpoints, and keeps its KV: a copy of an
+     * empty sequence does that.
+     */
+    void dropState(int sequence) {
+        abi.copyAll(context, checkpointId(sequence, CHUNK), sequence);
+    }
+
     private void discard(int sequence, int kind) {
         if (snapshots == null && checkpointLengths[checkpointId(sequence, kind)] > 0) {
             abi.truncate(context, checkpointId(sequence, kind), 0);

@@ -72,6 +72,11 @@ final class SlidingWindow {
         return firsts[sequence] == 0 ? 0 : firsts[sequence] + positions;
     }
 
+    /** The first position of a sequence that the sliding-window layers hold. */
+    int first(int sequence) {
+        return firsts[sequence];
+    }
+
     /** Records the {@link #minRollback} of a sequence that was copied or restored. */
     void setMinRollback(int sequence, int length) {
         firsts[sequence] = Math.max(0, length - positions);

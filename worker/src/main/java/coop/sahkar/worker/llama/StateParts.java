@@ -1,12 +1,12 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.worker.stage.KvDisk;
-import coop.sahkar.worker.stage.KvDisk.KvFile;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,24 +16,41 @@ import org.jspecify.annotations.Nullable;
 final class StateParts implements AutoCloseable {
     private static final int ALIGNMENT = 64;
 
-    private final List<Long> sizes = new ArrayList<>();
+    private final List<PartRange> ranges = new ArrayList<>();
     private final List<MemorySegment> buffers = new ArrayList<>();
+    private final List<PartFile.Entry> entries = new ArrayList<>();
     private @Nullable Arena memory;
-    private @Nullable KvFile file;
+    private PartFile file;
+    private boolean onDisk;
 
-    /** Creates an empty list in a file, or in memory if that is null. */
-    StateParts(@Nullable KvFile file) {
+    /**
+     * Creates an empty list.
+     *
+     * @param file may have some of the parts already; open if they go to disk
+     */
+    StateParts(PartFile file, boolean onDisk) {
         this.file = file;
+        this.onDisk = onDisk;
+    }
+
+    /** Adds a part that is in the file already; false if it must be {@linkplain #add added}. */
+    boolean reuse(PartRange range) {
+        PartFile.Entry entry = onDisk ? file.find(range) : null;
+        if (entry != null) {
+            ranges.add(range);
+            entries.add(entry);
+        }
+        return entry != null;
     }
 
     /** Adds a part that {@code writer} fills; false if that or the disk fails. */
     @SuppressWarnings("MustBeClosedChecker") // close() closes the arena
-    boolean add(long bytes, Predicate<MemorySegment> writer) {
-        sizes.add(bytes);
-        if (file != null) {
+    boolean add(PartRange range, long bytes, Predicate<MemorySegment> writer) {
+        ranges.add(range);
+        if (onDisk) {
             try (Arena scratch = Arena.ofConfined()) {
                 MemorySegment buffer = scratch.allocate(bytes, ALIGNMENT);
-                return writer.test(buffer) && file.append(buffer);
+                return writer.test(buffer) && write(range, buffer);
             }
         }
         if (memory == null) {
@@ -43,19 +60,25 @@ final class StateParts implements AutoCloseable {
         return writer.test(buffers.getLast());
     }
 
+    private boolean write(PartRange range, MemorySegment state) {
+        PartFile.Entry kept = file.find(range);
+        PartFile.Entry entry = kept == null ? file.append(range, state) : kept;
+        return entry != null && entries.add(entry);
+    }
+
     /** Passes a part to {@code reader}; false if that or the disk fails. */
     boolean read(int part, Predicate<MemorySegment> reader) {
-        if (file == null) {
+        if (!onDisk) {
             return reader.test(buffers.get(part));
         }
         try (Arena scratch = Arena.ofConfined()) {
-            MemorySegment buffer = scratch.allocate(sizes.get(part), ALIGNMENT);
-            return file.read(part, buffer) && reader.test(buffer);
+            MemorySegment buffer = scratch.allocate(entries.get(part).bytes(), ALIGNMENT);
+            return file.read(entries.get(part), buffer) && reader.test(buffer);
         }
     }
 
     int count() {
-        return sizes.size();
+        return ranges.size();
     }
 
     long memoryBytes() {
@@ -64,33 +87,44 @@ final class StateParts implements AutoCloseable {
 
     /** Moves the parts to disk, unless they are there; false if they stay in memory. */
     boolean moveTo(KvDisk disk) {
-        KvFile target = file == null ? disk.create(memoryBytes()) : null;
-        if (target != null && buffers.stream().allMatch(target::append)) {
-            close();
-            file = target;
+        if (!onDisk && file.open(disk, memoryBytes())) {
+            entries.clear();
+            onDisk =
+                    IntStream.range(0, count()).allMatch(i -> write(ranges.get(i), buffers.get(i)));
         }
-        return file != null;
+        if (onDisk) {
+            freeMemory();
+        }
+        return onDisk;
+    }
+
+    /** Gives up the file, so that {@link #close} does not delete it. */
+    PartFile takeFile() {
+        PartFile taken = file;
+        file = new PartFile();
+        taken.markRedundant();
+        return taken;
     }
 
     void setPinned(boolean pinned) {
-        if (file != null) {
-            file.setPinned(pinned);
-        }
+        file.setPinned(pinned && onDisk);
     }
 
     boolean isLost() {
-        return file != null && file.isDeleted();
+        return onDisk && file.isLost();
     }
 
-    @Override
-    public void close() {
+    private void freeMemory() {
         buffers.clear();
         if (memory != null) {
             memory.close();
             memory = null;
         }
-        if (file != null) {
-            file.close();
-        }
+    }
+
+    @Override
+    public void close() {
+        freeMemory();
+        file.close();
     }
 }

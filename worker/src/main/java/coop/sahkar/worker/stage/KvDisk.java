@@ -17,6 +17,18 @@ public interface KvDisk {
         /** Fills {@code target}, which has the part's size; false on failure. */
         boolean read(int part, MemorySegment target);
 
+        /** Frees a part's space for later ones. The other parts keep their numbers. */
+        void free(int part);
+
+        /** Makes it the first file to be evicted, since its content is in memory too. */
+        void markRedundant();
+
+        /**
+         * Makes it the newest file again, for about this many more bytes; false if they may not be
+         * written.
+         */
+        boolean extend(long bytes);
+
         /** A pinned file is not evicted. */
         void setPinned(boolean pinned);
 

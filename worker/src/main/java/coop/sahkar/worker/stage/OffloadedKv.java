@@ -1,5 +1,7 @@
 package coop.sahkar.worker.stage;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * The KV state of one sequence, moved out of the KV cache into separate memory or onto disk. In
  * memory it is confined to its stage's thread. On disk it can outlive the stage, and be handed to
@@ -30,6 +32,14 @@ public interface OffloadedKv extends AutoCloseable {
 
     /** True if the disk has deleted the state. */
     boolean isLost();
+
+    /**
+     * Hands over what it has on disk, after its last restore; null for nothing. {@link #close}
+     * follows.
+     */
+    default @Nullable DiskCopy takeDiskCopy() {
+        return null;
+    }
 
     /** Frees the memory or the file. */
     @Override

@@ -159,6 +159,19 @@ public interface Stage extends AutoCloseable {
         return null;
     }
 
+    /** Like {@link #offload(int, long)}; a result takes over the sequence's copy on disk. */
+    default @Nullable OffloadedKv offload(int sequence, long maxBytes, @Nullable DiskCopy copy) {
+        return offload(sequence, maxBytes);
+    }
+
+    /**
+     * Like {@link #offload(int, KvDisk)}, but writes only what the copy lacks; a result takes it
+     * over.
+     */
+    default @Nullable OffloadedKv offload(int sequence, KvDisk disk, @Nullable DiskCopy copy) {
+        return offload(sequence, disk);
+    }
+
     /**
      * Copies KV state offloaded by a stage of this shard into {@code sequence}, which must be
      * empty. The offloaded state is unchanged and may be closed afterwards.

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.boundarylog;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.stage.KvDisk;
@@ -22,17 +23,27 @@ public final class FakeDisk {
     public final List<FakeFile> files = new ArrayList<>();
     public final int pages;
     public final LogDisk disk;
+    public final WriteBudget writes = new WriteBudget();
+    public long spareBytes = Long.MAX_VALUE;
     public boolean full;
     public int reads;
 
     public FakeDisk(int pages, int pageBytes) {
         this.pages = pages;
-        this.disk = new LogDisk(this::createFile, tasks::add, pageBytes, (long) pages * pageBytes);
+        this.disk =
+                new LogDisk(
+                        this::createFile,
+                        tasks::add,
+                        pageBytes,
+                        (long) pages * pageBytes,
+                        writes,
+                        () -> spareBytes);
     }
 
     /** Returns an enabled disk cache with its files on this disk. */
     public DiskCache cache(long budgetBytes) {
-        DiskCache cache = new DiskCache(this::createFile, () -> Long.MAX_VALUE / 2, budgetBytes);
+        DiskCache cache =
+                new DiskCache(this::createFile, () -> Long.MAX_VALUE / 2, budgetBytes, writes);
         cache.setEnabled(true);
         return cache;
     }

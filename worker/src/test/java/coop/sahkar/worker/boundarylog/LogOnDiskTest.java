@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.util.Arrays;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 
@@ -243,5 +244,30 @@ class LogOnDiskTest {
                 log.append(frame(log.end(), log.end() + rows, random.nextBoolean()));
             }
         }
+    }
+
+    @Test
+    void theDiskIsGivenBackWhileItsOwnerNeedsIt() {
+        append(log, 0, 12);
+        disk.settle();
+        disk.spareBytes = -1;
+        storage.trim();
+        append(log, 12, 24);
+        disk.settle();
+        assertThat(disk.size()).isZero();
+
+        disk.spareBytes = 0;
+        storage.trim();
+        append(log, 24, 30);
+        disk.settle();
+        assertThat(disk.size()).isPositive();
+    }
+
+    @Test
+    void nothingIsWrittenBeyondTheDaysLimit() {
+        disk.writes.setLimit(OptionalLong.of(4L * PAGE_ROWS * ROW_BYTES));
+        append(log, 0, 30);
+        assertThat(disk.writes.written().cacheBytes()).isEqualTo(2L * PAGE_ROWS * ROW_BYTES);
+        assertRetained(27, 30);
     }
 }

@@ -6,6 +6,7 @@ import static coop.sahkar.worker.boundarylog.BoundaryLogTest.spans;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.worker.stage.StageMessage.Frame;
 import java.io.EOFException;
 import java.io.IOException;
@@ -31,7 +32,8 @@ class LogStorageTest {
 
     @Test
     void framesSpilledToDiskAreReadBackIntact() throws Exception {
-        try (LogStorage storage = LogStorage.open(folder.resolve("rows"), 0, 1 << 20)) {
+        try (LogStorage storage =
+                LogStorage.open(folder.resolve("rows"), 0, 1 << 20, new WriteBudget())) {
             BoundaryLog log = new BoundaryLog(new LogBudget(storage));
             log.append(frame(0, ROWS, true));
             List<Frame> again = log.replayFrom(7, 1, 60_000, Long.MAX_VALUE);
@@ -46,14 +48,14 @@ class LogStorageTest {
     @Test
     void filesLeftByACrashAreDeletedEvenIfSpillingIsDisabled() throws IOException {
         Path left = Files.writeString(folder.resolve("rows-1"), "hidden states");
-        LogStorage.open(folder, 0, 0).close();
+        LogStorage.open(folder, 0, 0, new WriteBudget()).close();
         assertThat(left).doesNotExist();
     }
 
     @Test
     void anUnusableFolderFallsBackToMemory() throws IOException {
         Path file = Files.writeString(folder.resolve("taken"), "");
-        try (LogStorage storage = LogStorage.open(file, 1000, 1 << 20)) {
+        try (LogStorage storage = LogStorage.open(file, 1000, 1 << 20, new WriteBudget())) {
             BoundaryLog log = new BoundaryLog(new LogBudget(storage));
             log.append(frame(0, 100, true));
             log.append(frame(100, 200, true));

@@ -3,6 +3,7 @@ package coop.sahkar.worker.diskcache;
 import static coop.sahkar.worker.boundarylog.PrivateFile.PAGE_BYTES;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.boundarylog.PrivateFile;
 import coop.sahkar.worker.stage.KvDisk.KvFile;
@@ -12,8 +13,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -28,7 +31,12 @@ class DiskCacheTest {
 
     @Test
     void partsAreReadBackAndEveryPageIsProgress(@TempDir Path folder) {
-        DiskCache cache = new DiskCache(() -> PrivateFile.create(folder), () -> 1L << 40, 1L << 30);
+        DiskCache cache =
+                new DiskCache(
+                        () -> PrivateFile.create(folder),
+                        () -> 1L << 40,
+                        1L << 30,
+                        new WriteBudget());
         cache.setEnabled(true);
         AtomicInteger progress = new AtomicInteger();
         List<byte[]> parts = List.of(new byte[2 * PAGE_BYTES + 1], new byte[7]);
@@ -59,7 +67,9 @@ class DiskCacheTest {
     @Test
     void theCacheLeavesFreeSpace() {
         long size = DiskCache.MIN_FREE_BYTES + 2L * PAGE_BYTES;
-        DiskCache cache = new DiskCache(disk::createFile, () -> size - disk.size(), 1L << 30);
+        DiskCache cache =
+                new DiskCache(
+                        disk::createFile, () -> size - disk.size(), 1L << 30, new WriteBudget());
         cache.setEnabled(true);
         List<KvFile> files = List.of(write(cache, 1), write(cache, 1), write(cache, 1));
         assertThat(files).extracting(KvFile::isDeleted).containsExactly(true, false, false);
@@ -68,8 +78,38 @@ class DiskCacheTest {
     @Test
     void nothingIsWrittenWithoutThePolicyOrABudget(@TempDir Path folder) throws IOException {
         Path leftover = Files.writeString(folder.resolve("rows-1"), "left by a crash");
-        assertThat(DiskCache.open(folder, 1L << 30).create(1, () -> {})).isNull();
+        assertThat(DiskCache.open(folder, 1L << 30, new WriteBudget()).create(1, () -> {}))
+                .isNull();
         assertThat(leftover).doesNotExist();
         assertThat(disk.cache(0).create(0, () -> {})).isNull();
+    }
+
+    @Test
+    void theSpaceThatAnotherProgramTakesIsGivenBackRedundantFilesFirst() {
+        AtomicLong size = new AtomicLong(DiskCache.MIN_FREE_BYTES + 3L * PAGE_BYTES);
+        DiskCache cache =
+                new DiskCache(
+                        disk::createFile, () -> size.get() - disk.size(), 1L << 30, disk.writes);
+        cache.setEnabled(true);
+        List<KvFile> files = List.of(write(cache, 1), write(cache, 1), write(cache, 1));
+        files.getLast().markRedundant();
+        size.addAndGet(-2L * PAGE_BYTES);
+        cache.trim();
+        assertThat(files).extracting(KvFile::isDeleted).containsExactly(true, false, true);
+    }
+
+    @Test
+    void aFreedPartsPagesAreUsedAgainUntilTheDaysWritesAreUsedUp() {
+        disk.writes.setLimit(OptionalLong.of(8L * PAGE_BYTES));
+        DiskCache cache = disk.cache(1L << 30);
+        KvFile file = write(cache, 2);
+        file.free(0);
+        assertThat(file.extend(2L * PAGE_BYTES)).isTrue();
+        assertThat(file.append(MemorySegment.ofArray(new byte[2 * PAGE_BYTES]))).isTrue();
+        assertThat(disk.size()).isEqualTo(2 * PAGE_BYTES);
+
+        assertThat(file.extend(1)).isFalse();
+        assertThat(cache.create(1, () -> {})).isNull();
+        assertThat(file.isDeleted()).isFalse();
     }
 }

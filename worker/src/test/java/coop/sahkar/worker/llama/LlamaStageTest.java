@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.worker.boundarylog.PrivateFile;
 import coop.sahkar.worker.diskcache.DiskCache;
 import coop.sahkar.worker.stage.BatchInput;
@@ -183,7 +184,12 @@ class LlamaStageTest {
     @MethodSource("libraries")
     void aSequenceOnDiskIsRestoredExactlyByALaterStage(LlamaLibrary library, @TempDir Path folder)
             throws StageException {
-        DiskCache cache = new DiskCache(() -> PrivateFile.create(folder), () -> 1L << 40, 1L << 30);
+        DiskCache cache =
+                new DiskCache(
+                        () -> PrivateFile.create(folder),
+                        () -> 1L << 40,
+                        1L << 30,
+                        new WriteBudget());
         cache.setEnabled(true);
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {

@@ -39,6 +39,11 @@ public final class WindowsProcess {
     /** The size of {@code CONSOLE_SCREEN_BUFFER_INFO}, which begins with the width. */
     private static final int SCREEN_INFO_BYTES = 24;
 
+    /** The size of {@code PROCESS_MEMORY_COUNTERS}. */
+    private static final int MEMORY_COUNTERS_BYTES = 72;
+
+    private static final int WORKING_SET_OFFSET = 16;
+
     private WindowsProcess() {}
 
     /** Every argument and result here is an integer or a pointer, which x64 passes alike. */
@@ -127,6 +132,22 @@ public final class WindowsProcess {
             return kernel("GetConsoleScreenBufferInfo", handle(STDOUT), info.address()) == 0
                     ? Integer.MAX_VALUE
                     : info.get(JAVA_SHORT, 0);
+        }
+    }
+
+    /**
+     * The size of this process's working set; 0 on failure. OSHI would list all processes for it.
+     */
+    public static long residentBytes() {
+        try (Arena arena = Arena.ofConfined()) {
+            MemorySegment counters = arena.allocate(MEMORY_COUNTERS_BYTES, Long.BYTES);
+            int _ =
+                    kernel(
+                            "K32GetProcessMemoryInfo",
+                            CURRENT_PROCESS,
+                            counters.address(),
+                            MEMORY_COUNTERS_BYTES);
+            return counters.get(JAVA_LONG, WORKING_SET_OFFSET);
         }
     }
 

@@ -205,7 +205,8 @@ final class PageHtml {
                         %s<p><strong>%s</strong></p>%s
                         <dl><div><dt>Tokens today</dt><dd>%,d</dd></div>
                         <div><dt>Tokens in total</dt><dd>%,d</dd></div>
-                        <div><dt>Traffic this month</dt><dd>%s</dd></div></dl>
+                        <div><dt>Traffic this month</dt><dd>%s</dd></div>
+                        <div><dt>Disk writes today</dt><dd>%s</dd></div></dl>
                         %s
                         """,
                         alarm,
@@ -214,6 +215,7 @@ final class PageHtml {
                         given.tokensToday(),
                         given.tokensInTotal(),
                         ByteSizes.format(given.trafficBytes()),
+                        ByteSizes.format(given.writtenToday().total()),
                         problem));
     }
 

@@ -59,20 +59,19 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
                     hardware.getMemory().getAvailable(),
                     countPerformanceCores(classes, processors));
         }
+        return readLinux(countLinuxCores(Path.of("/"), processors));
+    }
+
+    static Machine readLinux(int cores) {
         OperatingSystemMXBean system =
                 ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
         long memory = system.getTotalMemorySize();
         long available =
                 parseAvailableBytes(Cgroups.readLines(MEMINFO), system.getFreeMemorySize());
-        return Cgroups.limit(
-                new Machine(
-                        memory,
-                        Math.min(memory, available),
-                        countLinuxCores(Path.of("/"), processors)),
-                Path.of("/"));
+        return Cgroups.limit(new Machine(memory, Math.min(memory, available), cores), Path.of("/"));
     }
 
-    private static boolean isLinux() {
+    static boolean isLinux() {
         return System.getProperty("os.name").startsWith("Linux");
     }
 
@@ -101,9 +100,13 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
     }
 
     static long parseAvailableBytes(List<String> meminfo, long fallback) {
-        for (String line : meminfo) {
+        return parseBytes(meminfo, "MemAvailable:", fallback);
+    }
+
+    static long parseBytes(List<String> lines, String label, long fallback) {
+        for (String line : lines) {
             String[] fields = line.split("\\s+", -1);
-            if (fields.length >= 2 && fields[0].equals("MemAvailable:")) {
+            if (fields.length >= 2 && fields[0].equals(label)) {
                 return Long.parseLong(fields[1]) * 1024;
             }
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.boundarylog.LogStorage;
@@ -17,7 +18,7 @@ import java.util.concurrent.TimeUnit;
  * and the boundary logs. A worker that pauses passes it to its next start. Thread-safe.
  */
 public final class WorkerCache implements AutoCloseable {
-    /** How often the sessions of unloaded shards are checked for expiry. */
+    /** How often the sessions of unloaded shards are checked for expiry, and the disk for space. */
     private static final long EXPIRY_CHECK_SECONDS = 5;
 
     private final long logDiskBytes;
@@ -25,17 +26,23 @@ public final class WorkerCache implements AutoCloseable {
     private final LogStorage logs;
     private final DiskCache disk;
     private final Time time;
+    private final WriteBudget writes;
     private final Map<ShardKey, ShardCache> shards = new ConcurrentHashMap<>();
     private final ScheduledExecutorService timer;
 
     /** Deletes leftover files in the data folder, which the caller must have locked. */
-    public WorkerCache(Path data, long logDiskBytes, long cacheDiskBytes, Time time) {
+    public WorkerCache(
+            Path data, long logDiskBytes, long cacheDiskBytes, WriteBudget writes, Time time) {
+        this.writes = writes;
         this.logDiskBytes = logDiskBytes;
         this.cacheDiskBytes = cacheDiskBytes;
         this.logs =
                 LogStorage.open(
-                        data.resolve("hidden-states"), HeapBudget.of(0).logBytes(), logDiskBytes);
-        this.disk = DiskCache.open(data.resolve("kv-cache"), cacheDiskBytes);
+                        data.resolve("hidden-states"),
+                        HeapBudget.of(0).logBytes(),
+                        logDiskBytes,
+                        writes);
+        this.disk = DiskCache.open(data.resolve("kv-cache"), cacheDiskBytes, writes);
         this.time = time;
         this.timer = time.newScheduler("cache-expiry");
         var _ =
@@ -46,6 +53,10 @@ public final class WorkerCache implements AutoCloseable {
     /** True if it was opened with these limits. */
     public boolean hasLimits(long logBytes, long cacheBytes) {
         return logDiskBytes == logBytes && cacheDiskBytes == cacheBytes;
+    }
+
+    public WriteBudget writes() {
+        return writes;
     }
 
     LogStorage logs() {
@@ -86,6 +97,8 @@ public final class WorkerCache implements AutoCloseable {
     }
 
     private void expire() {
+        disk.trim();
+        logs.trim();
         shards.values().forEach(shard -> shard.expire(time.nanoTime()));
     }
 

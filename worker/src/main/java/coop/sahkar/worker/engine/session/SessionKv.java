@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine.session;
 
+import coop.sahkar.worker.stage.DiskCopy;
 import coop.sahkar.worker.stage.GenerationProfile;
 import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.OffloadedKv;
@@ -20,6 +21,9 @@ public final class SessionKv {
     private int sequence;
     private @Nullable OffloadedKv offloaded;
     private CheckpointSet checkpoints = new CheckpointSet();
+
+    /** Null unless the data is resident, and has been on disk. */
+    private @Nullable DiskCopy diskCopy;
 
     /**
      * The resident sessions with which this one shares its first cells, and how many. The relation
@@ -124,14 +128,15 @@ public final class SessionKv {
      * Offloads the data and gives up the sequence; false if that needs more than {@code maxBytes}.
      */
     boolean offload(long maxBytes) {
-        return setOffloaded(stage.offload(sequence, maxBytes - checkpoints.memoryBytes()));
+        return setOffloaded(
+                stage.offload(sequence, maxBytes - checkpoints.memoryBytes(), diskCopy));
     }
 
     /** Moves the data and the checkpoints to disk; false if the data stays where it is. */
     boolean moveTo(KvDisk disk) {
         boolean moved =
                 offloaded == null
-                        ? setOffloaded(stage.offload(sequence, disk))
+                        ? setOffloaded(stage.offload(sequence, disk, diskCopy))
                         : offloaded.moveTo(disk);
         if (moved) {
             checkpoints.moveTo(disk);
@@ -142,6 +147,7 @@ public final class SessionKv {
     private boolean setOffloaded(@Nullable OffloadedKv data) {
         if (data != null) {
             offloaded = data;
+            diskCopy = null;
             sequence = NO_SEQUENCE;
             stopSharing();
         }
@@ -222,9 +228,13 @@ public final class SessionKv {
         }
         offloaded = null;
         try (data) {
-            return positions == 0
-                    || (stage.restore(data, sequence, positions)
-                            && truncateOrClear(positions, checkpoints));
+            boolean restored =
+                    positions == 0
+                            || (stage.restore(data, sequence, positions)
+                                    && truncateOrClear(positions, checkpoints));
+            diskCopy = data.takeDiskCopy();
+            truncateDiskCopy(restored ? positions : 0);
+            return restored;
         }
     }
 
@@ -252,9 +262,19 @@ public final class SessionKv {
                         ? truncateResident(position, checkpoints)
                         : separablePrefix(position, offloaded.positions());
         checkpoints.removeAfter(kept);
+        truncateDiskCopy(kept);
         sharedCells.replaceAll((_, cells) -> Math.min(cells, kept));
         sharedCells.forEach((other, cells) -> other.sharedCells.put(this, cells));
         return kept;
+    }
+
+    private void truncateDiskCopy(int position) {
+        if (diskCopy != null && position == 0) {
+            diskCopy.close();
+            diskCopy = null;
+        } else if (diskCopy != null) {
+            diskCopy.truncate(position);
+        }
     }
 
     private int truncateResident(int position, CheckpointSet available) {
@@ -268,6 +288,7 @@ public final class SessionKv {
     void close() {
         stopSharing();
         checkpoints.removeAfter(0);
+        truncateDiskCopy(0);
         if (offloaded != null) {
             offloaded.close();
             offloaded = null;

@@ -17,6 +17,7 @@ import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.TensorStore;
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.model.store.piece.StoreException;
@@ -171,7 +172,7 @@ class ShardHostTest {
                         new HostPorts(
                                 loader,
                                 (_, _) -> {},
-                                new WorkerCache(directory, 0, 0, time),
+                                new WorkerCache(directory, 0, 0, new WriteBudget(), time),
                                 sessionDirectory,
                                 heads,
                                 RouteProvider.NONE,

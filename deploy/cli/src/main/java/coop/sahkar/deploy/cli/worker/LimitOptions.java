@@ -90,6 +90,16 @@ public final class LimitOptions {
     private @Nullable String cacheDisk;
 
     @Option(
+            names = "--daily-writes",
+            paramLabel = "SIZE",
+            converter = DailyWrites.class,
+            description = {
+                "The most that the worker writes to disk in a day. Cached chats and hidden states get half at most, and then stay in memory; downloads resume the next day.",
+                "Default: twice --disk, at least 100G."
+            })
+    private @Nullable String dailyWrites;
+
+    @Option(
             names = "--upload",
             paramLabel = "RATE",
             converter = Upload.class,
@@ -184,6 +194,7 @@ public final class LimitOptions {
                     case DISK -> disk;
                     case LOG_DISK -> logDisk;
                     case CACHE_DISK -> cacheDisk;
+                    case DAILY_WRITES -> dailyWrites;
                     case UPLOAD -> upload;
                     case MONTHLY_TRAFFIC -> monthlyTraffic;
                     case HOURS -> hours;
@@ -253,6 +264,8 @@ public final class LimitOptions {
     private static final class LogDisk extends Checked {}
 
     private static final class CacheDisk extends Checked {}
+
+    private static final class DailyWrites extends Checked {}
 
     private static final class Upload extends Checked {}
 

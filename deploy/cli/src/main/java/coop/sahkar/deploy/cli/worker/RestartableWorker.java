@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.donor.AutoUpgrade.Health;
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Supervisor;
+import coop.sahkar.model.store.disk.WriteBudget;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.NetworkErrors;
@@ -52,6 +53,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     private final WorkerConsole console;
     private final Time time;
     private final boolean encrypted;
+    private final WriteBudget writes = new WriteBudget();
     private final Map<ShardKey, Long> countedRows = new HashMap<>();
     private volatile WorkerIdentity identity;
     private volatile @Nullable WorkerNode node;
@@ -120,7 +122,9 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
         WorkerCache current = cache;
         if (current == null || !current.hasLimits(next.logDiskBytes(), next.cacheDiskBytes())) {
             closeCache();
-            current = new WorkerCache(folder, next.logDiskBytes(), next.cacheDiskBytes(), time);
+            current =
+                    new WorkerCache(
+                            folder, next.logDiskBytes(), next.cacheDiskBytes(), writes, time);
             cache = current;
         }
         return current;
@@ -159,8 +163,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
 
     @Override
     public Health health() {
-        return health(
-                shards(), node().map(WorkerNode::isAttached).orElse(false), console.wasRefused());
+        return health(shards(), isAttached(), console.wasRefused());
     }
 
     static Health health(List<ShardStatus> shards, boolean attached, boolean refused) {
@@ -274,6 +277,16 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     }
 
     @Override
+    public WriteBudget writes() {
+        return writes;
+    }
+
+    @Override
+    public boolean isAttached() {
+        return node().map(WorkerNode::isAttached).orElse(false);
+    }
+
+    @Override
     public String activity() {
         return servingActivity()
                 + prefetchActivity(node().map(WorkerNode::prefetches).orElse(List.of()));
@@ -307,7 +320,7 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
                         .filter(shard -> shard.phase() == ShardPhase.SERVING)
                         .mapToLong(shard -> shard.key().span().length())
                         .sum();
-        if (!node().map(WorkerNode::isAttached).orElse(false)) {
+        if (!isAttached()) {
             return "Connecting to the pool";
         }
         if (layers == 0) {

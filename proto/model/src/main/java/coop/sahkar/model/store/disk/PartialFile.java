@@ -33,6 +33,7 @@ final class PartialFile implements AutoCloseable {
     private final FileChannel channel;
     private final DownloadJournal journal;
     private final FetchProgress progress;
+    private final WriteBudget writes;
     private final AtomicLong downloadedBytes = new AtomicLong();
     private final List<PieceWriter> writers = new ArrayList<>();
 
@@ -71,7 +72,9 @@ final class PartialFile implements AutoCloseable {
             ShardLayout layout,
             FileChannel channel,
             DownloadJournal journal,
+            WriteBudget writes,
             FetchProgress progress) {
+        this.writes = writes;
         this.paths = paths;
         this.layout = layout;
         this.channel = channel;
@@ -84,9 +87,11 @@ final class PartialFile implements AutoCloseable {
             StoredPaths paths,
             ShardLayout layout,
             FileOpener opener,
+            WriteBudget writes,
             FetchProgress progress,
             Cancellation cancellation)
             throws IOException {
+        writes.beforeLayerWrite(0); // or each retry would hash the file again
         SortedMap<Integer, Long> recorded = DownloadJournal.read(paths.journal());
         FileChannel channel = opener.open(paths.partial());
         try {
@@ -104,7 +109,7 @@ final class PartialFile implements AutoCloseable {
                 progress.onProgress(verifiedBytes, layout.pieceBytes());
             }
             DownloadJournal journal = DownloadJournal.create(paths.journal(), verified);
-            PartialFile file = new PartialFile(paths, layout, channel, journal, progress);
+            PartialFile file = new PartialFile(paths, layout, channel, journal, writes, progress);
             file.resume(states);
             return file;
         } catch (IOException | RuntimeException e) {
@@ -211,6 +216,7 @@ final class PartialFile implements AutoCloseable {
         @Override
         public void append(ByteBuffer bytes) throws IOException {
             int count = bytes.remaining();
+            writes.beforeLayerWrite(count);
             write(bytes.duplicate(), placed.position() + bytesReceived);
             digest.update(bytes);
             bytesReceived += count;

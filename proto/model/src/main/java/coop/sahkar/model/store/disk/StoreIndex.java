@@ -263,12 +263,30 @@ final class StoreIndex {
 
     /** Evicts a model's files that are neither wanted nor in use; the caller deletes them. */
     synchronized List<StoredKey> evictModel(String modelId) {
+        return evictUnwanted(key -> key.modelId().equals(modelId), Long.MAX_VALUE);
+    }
+
+    /**
+     * Like {@link #evictModel}, for this many bytes of the least recently used files that have
+     * another copy.
+     */
+    synchronized List<StoredKey> evictUnwanted(long bytes) {
+        return evictUnwanted(key -> !lastCopies.contains(key), bytes);
+    }
+
+    private List<StoredKey> evictUnwanted(Predicate<StoredKey> filter, long bytes) {
         List<StoredKey> evicted = new ArrayList<>();
-        for (Entry entry : entries.values()) {
-            if (entry.key.modelId().equals(modelId)
+        long freedBytes = 0;
+        for (Entry entry :
+                entries.values().stream()
+                        .sorted(Comparator.comparingLong(each -> each.lastUse))
+                        .toList()) {
+            if (freedBytes < bytes
+                    && filter.test(entry.key)
                     && entry.pinCount == 0
                     && !entry.evicting
                     && priority(entry.key) == Priority.NONE) {
+                freedBytes += entry.bytes;
                 entry.beginEviction();
                 evicted.add(entry.key);
             }

@@ -61,6 +61,7 @@ public final class TensorStore implements TensorCatalog {
     private final Time time;
     private final Path directory;
     private final FileOpener opener;
+    private volatile WriteBudget writes = new WriteBudget();
     private final StoreIndex index;
     private final ConcurrentMap<StoredKey, ReentrantLock> locks = new ConcurrentHashMap<>();
 
@@ -109,13 +110,28 @@ public final class TensorStore implements TensorCatalog {
         }
     }
 
-    /** Returns the size of all files plus the free disk space. */
+    /** Returns the size of all files plus the disk space that its owner can spare. */
     public long availableBytes() {
-        return index.usedBytes() + usableSpace(directory);
+        return Math.max(0, index.usedBytes() + FreeSpace.spareBytes(directory));
     }
 
     public long maxBytes() {
         return index.maxBytes();
+    }
+
+    /** Counts later downloads against a budget. */
+    public void limitWrites(WriteBudget budget) {
+        writes = budget;
+    }
+
+    /** Deletes unwanted files while the store is over its limit, or the disk is nearly full. */
+    public void trim() {
+        for (StoredKey key :
+                index.evictUnwanted(
+                        Math.max(usedBytes() - maxBytes(), -FreeSpace.spareBytes(directory)))) {
+            LOG.info("Deleting {} of {} to give disk space back", key.fileName(), key.modelId());
+            deleteEvicted(key);
+        }
     }
 
     /** Changes the disk space limit for later downloads. */
@@ -441,7 +457,7 @@ public final class TensorStore implements TensorCatalog {
             if (!prepare(paths, layout, progress, cancellation)) {
                 index.update(key, pieces, false);
                 try (PartialFile file =
-                        PartialFile.open(paths, layout, opener, progress, cancellation)) {
+                        PartialFile.open(paths, layout, opener, writes, progress, cancellation)) {
                     salvage(new PieceSalvage(file, cancellation), pieces, evicted);
                     new ParallelFetch(fetcher, cancellation).run(file.missing());
                     if (pieces.isProvisional()) {
@@ -548,6 +564,9 @@ public final class TensorStore implements TensorCatalog {
 
     /** Converts an I/O error into a user-facing one. If the disk is full, deletes the download. */
     private StoreException toStoreException(StoredKey key, StoredPaths paths, IOException failure) {
+        if (failure instanceof WriteBudget.Exhausted) {
+            return new StoreException(String.valueOf(failure.getMessage()), failure);
+        }
         long free = usableSpace(directory);
         String message = String.valueOf(failure.getMessage());
         boolean full = message.contains("No space left") || message.contains("not enough space");

@@ -22,6 +22,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -637,5 +638,45 @@ class TensorStoreTest {
         store.setWanted(List.of(shard(0, 4), shard(8, 12)), List.of(shard(4, 8)));
         obtainLayers(store, 8, 12);
         assertThat(store.shards()).containsExactly(shard(0, 4), shard(8, 12));
+    }
+
+    @Test
+    void aLoweredLimitDeletesOnlyWhatIsUnwantedAndHasAnotherCopy() throws Exception {
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
+        for (int layer = 0; layer < 4; layer++) {
+            obtain(
+                            store,
+                            StoredKey.shard(Pieces.MODEL, new Span(layer, layer + 1)),
+                            file.layout(),
+                            source)
+                    .close();
+        }
+        List<ShardKey> shards = store.shards();
+        store.setWanted(shards.subList(0, 1), List.of());
+        store.setLastCopies(shards.subList(1, 2));
+        store.setMaxBytes(3 * file.layout().fileBytes());
+        store.trim();
+        assertThat(store.shards()).hasSize(3).doesNotContain(shards.get(2));
+
+        store.setMaxBytes(1);
+        store.trim();
+        assertThat(store.shards()).isEqualTo(shards.subList(0, 2));
+    }
+
+    @Test
+    void aDownloadStopsAtTheDaysLimitAndResumesOnTheNext() throws Exception {
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
+        WriteBudget writes = new WriteBudget();
+        writes.setLimit(OptionalLong.of(1));
+        store.limitWrites(writes);
+        assertThatThrownBy(() -> obtain(store)).hasMessageContaining("--daily-writes");
+        long firstDay = writes.written().layerBytes();
+
+        writes.setLimit(OptionalLong.empty());
+        writes.reset(WriteBudget.Written.NOTHING);
+        obtain(store).close();
+        assertThat(firstDay)
+                .isPositive()
+                .isEqualTo(totalPieceBytes() - writes.written().layerBytes());
     }
 }
