@@ -10,6 +10,7 @@ import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -337,6 +338,25 @@ class HomePoolIT {
 
         internet.configure("bela", "ip link set eth0 mtu 1280");
         awaitOutput(worker, "no longer drops large packets");
+    }
+
+    @Test
+    void aLineThatDropsLargePacketsOneWayIsNamedWithoutTls() throws Exception {
+        String address = TestInternet.FIRST_PUBLIC_ADDRESS + ":7311";
+        awaitOutput(
+                internet.addServer("server", "unused.test", 7311)
+                        .sahkar("coordinator", "--listen", address, "--expose-without-encryption"),
+                "is ready");
+        List<Node> workers = new ArrayList<>();
+        for (String direction : List.of("i", "o")) {
+            Machine donor = internet.addHome(direction);
+            internet.configure(
+                    direction + "-router",
+                    "iptables -I FORWARD -%s lan -m length --length 1301: -j DROP"
+                            .formatted(direction));
+            workers.add(donor.sahkar("worker", "-c", address));
+        }
+        workers.forEach(worker -> awaitOutput(worker, "This line drops large packets"));
     }
 
     private static Node requestWithoutPause(Machine desktop, Node home) throws IOException {

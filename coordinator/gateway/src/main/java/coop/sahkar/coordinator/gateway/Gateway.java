@@ -370,7 +370,7 @@ public final class Gateway implements AutoCloseable {
         mountOllama(builder, pool, inference);
         mount(builder, "/health", (_, _) -> pages.ready());
         mount(builder, "/health/ready", (_, _) -> pages.ready());
-        mount(builder, "/health/live", (_, _) -> pages.live());
+        mount(builder, "/health/live", (context, _) -> pages.live(context.query()));
         mount(
                 builder,
                 "/metrics",

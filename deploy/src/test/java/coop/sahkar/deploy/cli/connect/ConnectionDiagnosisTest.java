@@ -98,4 +98,16 @@ class ConnectionDiagnosisTest {
     private static CoordinatorAddress at(int port) {
         return new CoordinatorAddress("127.0.0.1", port);
     }
+
+    @Test
+    void onlyAMacIsToldOfThePermissionAndOnlyForItsOwnNetwork() {
+        CoordinatorAddress home = CoordinatorAddress.parse("192.168.1.10:7313");
+        assertThat(ConnectionDiagnosis.localNetworkAdvice(home, "Mac OS X"))
+                .contains("Local Network", "Terminal");
+        assertThat(ConnectionDiagnosis.localNetworkAdvice(home, "Linux")).isEmpty();
+        assertThat(
+                        ConnectionDiagnosis.localNetworkAdvice(
+                                CoordinatorAddress.parse("203.0.113.1:443"), "Mac OS X"))
+                .isEmpty();
+    }
 }

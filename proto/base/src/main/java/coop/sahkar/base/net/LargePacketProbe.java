@@ -13,11 +13,11 @@ import java.util.List;
 
 /**
  * Finds a path MTU black hole: a line that carries small packets and silently drops large ones. A
- * coordinator's TLS port redirects plain HTTP, and repeats the path in its reply, so a long path
- * needs a full packet in each direction.
+ * coordinator's TLS port redirects plain HTTP, and repeats the path in its reply; without TLS, it
+ * pads the reply. So a long path needs a full packet in each direction.
  */
 public final class LargePacketProbe {
-    private static final int LARGE_PATH_CHARS = 1_500;
+    public static final int LARGE_PATH_CHARS = 1_500;
     private static final int MAX_REPLY_BYTES = 8_192;
 
     /**
@@ -76,7 +76,7 @@ public final class LargePacketProbe {
         socket.getOutputStream().write(request.getBytes(StandardCharsets.US_ASCII));
         InputStream in = new BufferedInputStream(socket.getInputStream());
         try {
-            // Reads to the end of the headers, which hold the path.
+            // Reads to the end of the headers, which hold the path or the padding.
             int lineEnds = 0;
             for (int count = 0; count < MAX_REPLY_BYTES && lineEnds < 4; count++) {
                 int next = in.read();

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.admin;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.base.net.LargePacketProbe;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
@@ -21,6 +22,7 @@ import coop.sahkar.proto.v1.PoolStatus;
 import java.time.Instant;
 import java.util.List;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -111,11 +113,26 @@ public final class PoolPages {
         return json;
     }
 
-    /** {@code GET /health/live}: the liveness check. */
-    public HttpResponse live() {
+    /**
+     * {@code GET /health/live}: the liveness check. A query gets a reply with as much padding, for
+     * {@link LargePacketProbe}.
+     */
+    public HttpResponse live(@Nullable String query) {
         ObjectNode json = Json.object();
         json.put("status", "live");
-        return Json.response(200, json);
+        HttpResponse response = Json.response(200, json);
+        return query == null
+                ? response
+                : response.mapHeaders(headers ->
+                        headers.toBuilder()
+                                .set(
+                                        "x-padding",
+                                        "x"
+                                                .repeat(
+                                                        Math.min(
+                                                                query.length(),
+                                                                LargePacketProbe.LARGE_PATH_CHARS)))
+                                .build());
     }
 
     /**

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.XdgFolders;
@@ -15,6 +16,7 @@ import io.grpc.StatusRuntimeException;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** Diagnoses why no coordinator could be reached, and builds an error that names the fix. */
@@ -114,7 +116,8 @@ public final class ConnectionDiagnosis {
                                                     + ".");
             case NO_RESPONSE ->
                     "No coordinator answers at %s: the host does not respond; check that it is up and that no firewall blocks it."
-                            .formatted(address);
+                                    .formatted(address)
+                            + localNetworkAdvice(address, System.getProperty("os.name"));
             case STALLED -> stalled(address.toString());
             case BEHIND_PROXY ->
                     serverMessage.isEmpty()
@@ -201,5 +204,17 @@ public final class ConnectionDiagnosis {
         String period = serverMessage.endsWith(".") ? "" : ".";
         return "The coordinator at %s is running but cannot handle this request now: %s%s"
                 .formatted(address, serverMessage, period);
+    }
+
+    /**
+     * From macOS 15 on, a program outside Terminal needs a permission for the local network
+     * (Apple's TN3179).
+     */
+    static String localNetworkAdvice(CoordinatorAddress address, String system) {
+        return system.startsWith("Mac")
+                        && Set.of(AddressScope.LINK, AddressScope.NETWORK)
+                                .contains(AddressScope.ofEndpoint(address.toString()))
+                ? " macOS may deny this program the local network: allow java under System Settings > Privacy & Security > Local Network, or run 'sahkar service remove worker' and then 'sahkar worker' in Terminal."
+                : "";
     }
 }
