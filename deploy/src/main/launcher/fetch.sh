@@ -27,12 +27,15 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# The snap of curl cannot open hidden folders.
+have_curl() { case $(command -v curl) in '' | */snap/bin/*) return 1 ;; esac }
+
 mebibytes() { echo "$((($1 + 524288) / 1048576)) MiB"; }
 
 bytes() { if [ -f "$1" ]; then wc -c <"$1" | tr -d ' '; else echo 0; fi; }
 
 download() { # the URL $1 to the file $2, after what is there already
-    if have curl; then
+    if have_curl; then
         if [ -n "$shown" ]; then how=--progress-bar; else how=--silent; fi
         case $1 in https:*) only='=https' ;; *) only='=http,https' ;; esac # encryption is not given up on the way
         curl --fail --location --proto-redir "$only" --show-error $how --connect-timeout 20 --speed-limit 100 \
@@ -194,7 +197,7 @@ case $allowed in
     *) die "there is no $name here, and '$allowed' is neither off nor the address of a mirror." ;;
 esac
 [ -n "${XDG_CACHE_HOME:-}${HOME:-}" ] || die "there is no $name here, and without HOME no place to put one."
-have curl || have wget || die "there is no $name here, and neither curl nor wget to fetch one with."
+have_curl || have wget || die "there is no $name here, and neither curl nor wget to fetch one with."
 have tar || die "there is no $name here, and no tar to unpack one with."
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/sahkar

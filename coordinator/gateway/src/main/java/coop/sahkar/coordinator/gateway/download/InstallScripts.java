@@ -47,13 +47,14 @@ record InstallScripts(String baseUrl, String authority) {
     String shCommand(boolean trusted) {
         String url = baseUrl + "/install.sh";
         String quotedUrl = url.contains("[") ? '"' + url + '"' : url;
-        if (authority.isEmpty()) {
-            return "curl -fsSL %s | sh -s --".formatted(quotedUrl);
+        // Ubuntu's desktop has only wget.
+        if (trusted || authority.isEmpty()) {
+            return "sh -c 'command -v curl >/dev/null && exec curl -fsSL \"$0\"; wget -nv -O- \"$0\"' %s | %ssh -s --"
+                    .formatted(quotedUrl, authority.isEmpty() ? "" : "SAHKAR_JOIN={token} ");
         }
-        if (trusted) {
-            return "curl -fsSL %s | SAHKAR_JOIN={token} sh -s --".formatted(quotedUrl);
-        }
-        return ("SAHKAR_JOIN={token} sh -c 's=$(curl -fsSk %s) || exit;"
+        return ("SAHKAR_JOIN={token} sh -c 'get=\"curl -fsSk\";"
+                        + " command -v curl >/dev/null || get=\"wget -nv -O- --no-check-certificate\";"
+                        + " s=$($get %s) || exit;"
                         + " case $(printf %%s \"$s\" | (sha256sum || shasum -a 256) 2>/dev/null) in"
                         + " %s*) eval \"$s\";;"
                         + " *) echo Wrong checksum: get a new command from the pool. >&2; exit 1;;"

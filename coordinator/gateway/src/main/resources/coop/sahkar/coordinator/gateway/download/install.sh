@@ -33,6 +33,9 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# The snap of curl cannot open hidden folders.
+have_curl() { case $(command -v curl) in '' | */snap/bin/*) return 1 ;; esac }
+
 megabytes() { echo "$((($1 + 500000) / 1000000)) MB"; }
 
 size_of() { if [ -f "$1" ]; then wc -c <"$1" | tr -d ' '; else echo 0; fi; }
@@ -127,7 +130,7 @@ require_space() { # for $1 more bytes
 # Appends path $1 of the pool to file $2, with a progress bar if $3 is set. Errors go to $stage/error, and
 # curl's HTTP status to $stage/status in the format of wget's errors.
 request() {
-    if have curl; then
+    if have_curl; then
         progress=${3:-}
         set -- --fail --globoff --connect-timeout 20 --speed-limit 100 --speed-time 120 \
             --write-out 'ERROR %{http_code}' --continue-at - --output "$2" ${ca_file:+--cacert "$ca_file"} "$base_url$1"
@@ -145,7 +148,7 @@ request() {
 last_error() { grep -Eis -m 1 'curl:|error|fail|unable' "$stage/error" || echo "the connection was lost"; }
 
 is_certificate_error() { # is $1 the exit code for one?
-    if have curl; then [ "$1" = 60 ] || [ "$1" = 77 ]; else [ "$1" = 5 ]; fi
+    if have_curl; then [ "$1" = 60 ] || [ "$1" = 77 ]; else [ "$1" = 5 ]; fi
 }
 
 # Downloads path $1 to file $2, and resumes after an interruption. The server must have a certificate from a CA that
@@ -284,7 +287,7 @@ clean_up() {
 }
 
 create_stage() {
-    have curl || have wget || die "Install curl or wget, and run the command again."
+    have_curl || have wget || die "Install wget, or a curl that is not a snap, and run the command again."
     have sha256sum || have shasum || die "Install sha256sum or shasum, and run the command again."
     { have tar && have gzip; } || die "Install tar and gzip, and run the command again."
     mkdir -p "$root" || die "Cannot create $root. Is the disk full or read-only?"
@@ -490,7 +493,10 @@ start_worker() {
     fi
     restore_locale
     if [ "$start" = service ]; then
-        exec "$launcher" service install worker ${XDG_DATA_HOME:+--data "$data"} </dev/null
+        code=0
+        "$launcher" service install worker ${XDG_DATA_HOME:+--data "$data"} </dev/null || code=$?
+        if [ $code = 0 ] || ! { is_mac && has_terminal && confirm "Run the worker in this terminal instead? [Y/n]" y; }; then exit $code; fi
+        "$launcher" service remove worker </dev/null
     elif [ "$start" = background ]; then
         nohup "$launcher" worker </dev/null >/dev/null 2>&1 &
         say "The worker runs until '$sahkar drain' or the next boot. Its log is in $data/logs."

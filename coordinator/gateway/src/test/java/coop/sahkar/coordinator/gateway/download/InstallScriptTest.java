@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.download;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpsConfigurator;
@@ -44,6 +45,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
@@ -151,6 +153,25 @@ class InstallScriptTest {
     void aDownloadThatCannotFinishInstallsNothing() throws Exception {
         fault = Fault.CUT_AND_OFFLINE;
         assertNothingInstalled(install(""), "sahkar.tar.gz failed", "run the command again");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, none", "false, none", "false, snap/bin"})
+    void ubuntusDesktopInstallsWithWget(boolean trusted, String curlFolder) throws Exception {
+        Path snap = Files.createDirectories(folder.resolve("snap/bin"));
+        writeScript(
+                snap.resolve("curl"),
+                "case $* in */.local/*) exit 23 ;; esac; exec /usr/bin/curl \"$@\"");
+        assumeTrue(Files.exists(Path.of("/usr/bin/wget")), "needs wget");
+        Run run =
+                sh(
+                        "cd '%s'; mkdir bin; ln -s /usr/bin/* bin; rm bin/curl; echo ca_certificate=$SSL_CERT_FILE >~/.wgetrc; PATH=$PWD/tools:$PWD/%s:$PWD/bin; %s --no-start"
+                                .formatted(
+                                        folder,
+                                        curlFolder,
+                                        scripts.shCommand(trusted)
+                                                .replace("{token}", "sahkar-join-x")));
+        assertThat(run.output()).contains("is installed.").doesNotContain("not found");
     }
 
     @Test
