@@ -184,19 +184,22 @@ public final class PrefixCacheIndex {
         NavigableMap<Long, Runnable> changes = new TreeMap<>();
         discardedScopes.forEach(
                 (scope, added) -> changes.put(added, () -> update.addDiscardedScopes(scope)));
-        sharedPrefixes
-                .values()
+        sharedPrefixes.values().stream()
+                .filter(entry -> entry.version() > since)
                 .forEach(entry ->
                         changes.put(
                                 entry.version(), () -> update.addEntries(toWire(entry, offset))));
-        chats.forEach((hash, entry) ->
+        chats.forEach((hash, entry) -> {
+            if (entry.version() > since) {
                 changes.put(
                         entry.version(),
                         () ->
                                 update.addEntries(
                                         toWire(entry, offset)
                                                 .setChatHash(
-                                                        ByteString.copyFrom(hash.duplicate())))));
+                                                        ByteString.copyFrom(hash.duplicate()))));
+            }
+        });
         long last =
                 changes.tailMap(since, false).keySet().stream()
                         .skip(maxChanges - 1L)
