@@ -1,5 +1,7 @@
 // A stand-in GPU: a ggml backend that reserves address space, computes nothing, and counts what llama.cpp asks of it.
 // Tensors read back as zeros, unless they choose experts or a fault says otherwise.
+// With the faults from FP4_ROUNDING on, it has real memory and computes with the CPU backend instead.
+// A load is slow while the file in the variable STAND_IN_SLOW exists, and adds a byte to it for each tensor.
 // StandInGpu.java compiles it and reads the counters.
 //
 //   -DBACKEND='"CUDA"'  the backend's name; "MTL" selects Metal's scratch memory rule, any other name CUDA's
@@ -7,23 +9,27 @@
 //   -DFAULT=0           an enum fault
 #include "ggml-backend-impl.h"
 #include "ggml-impl.h"
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
-enum fault { NO_FAULT, ABORT_IN_GRAPH, FAIL_IN_GRAPH, FAIL_TO_START, WRONG_VALUES, NAN_IN_LAYERS };
+enum fault { NO_FAULT, ABORT_IN_GRAPH, FAIL_IN_GRAPH, FAIL_TO_START, WRONG_VALUES, NAN_IN_LAYERS, FP4_ROUNDING, WRONG_IN_PROMPTS };
 enum { ALIGNMENT = 128, MIN_OFFLOAD_ROWS = 32, MAX_GRAPHS = 256 };
 
 // In the order of StandInGpu.Field.
 struct {
     int64_t limit, fault, allocated, peak, weights, bytes_to_host, bytes_from_host, copies;
-    int64_t graphs_computed, graphs_built, graphs_changed;
+    int64_t graphs_computed, graphs_built, graphs_changed, pinned;
 } stand_in = {.limit = (int64_t)MEMORY_MIB << 20, .fault = FAULT};
 
 static struct ggml_backend_device device;
 static struct ggml_backend_reg registry;
 
 static bool is_metal(void) { return strcmp(BACKEND, "MTL") == 0; }
+
+static bool computes(void) { return stand_in.fault >= FP4_ROUNDING; }
 
 // Buffers
 
@@ -46,7 +52,10 @@ static void buffer_set(ggml_backend_buffer_t buffer, struct ggml_tensor *tensor,
     if (buffer->usage == GGML_BACKEND_BUFFER_USAGE_WEIGHTS) {
         ((struct allocation *)buffer->context)->weights += size;
         stand_in.weights += size;
+        int slow = getenv("STAND_IN_SLOW") ? open(getenv("STAND_IN_SLOW"), O_WRONLY | O_APPEND) : -1;
+        if (slow >= 0 && write(slow, ".", 1) == 1 && close(slow) == 0) sleep(1);
     }
+    if (computes()) memcpy((char *)tensor->data + offset, data, size);
     stand_in.bytes_from_host += size;
     stand_in.copies++;
 }
@@ -61,6 +70,7 @@ static void buffer_get(ggml_backend_buffer_t buffer, const struct ggml_tensor *t
     for (size_t i = 0; ranking && ranking->op == GGML_OP_ARGSORT && i < size / sizeof(int32_t); i++) {
         ((int32_t *)data)[i] = (i / ranking->ne[0] + i) % ranking->ne[0];
     }
+    if (computes()) memcpy(data, (char *)tensor->data + offset, size);
     stand_in.bytes_to_host += size;
     stand_in.copies++;
 }
@@ -70,13 +80,13 @@ static void buffer_memset(ggml_backend_buffer_t buffer, struct ggml_tensor *tens
 static void buffer_clear(ggml_backend_buffer_t buffer, uint8_t value) {}
 
 static bool buffer_copy(ggml_backend_buffer_t buffer, const struct ggml_tensor *from, struct ggml_tensor *to) {
-    return from->buffer->buft == buffer->buft;
+    return !computes() && from->buffer->buft == buffer->buft;
 }
 
 static ggml_backend_buffer_t allocate(ggml_backend_buffer_type_t type, size_t size) {
     if (stand_in.allocated + (int64_t)size > stand_in.limit) return NULL;
     // Inaccessible, so that a host access to device memory crashes as it would with a real GPU.
-    void *base = mmap(NULL, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    void *base = mmap(NULL, size, computes() ? PROT_READ | PROT_WRITE : PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (base == MAP_FAILED) return NULL;
     struct allocation *allocation = calloc(1, sizeof *allocation);
     allocation->base = base;
@@ -119,6 +129,7 @@ static const char *pinned_name(ggml_backend_buffer_type_t type) { return BACKEND
 static ggml_backend_buffer_t pinned_allocate(ggml_backend_buffer_type_t type, size_t size) {
     ggml_backend_buffer_t buffer = ggml_backend_buft_alloc_buffer(ggml_backend_cpu_buffer_type(), size);
     if (buffer) buffer->buft = type;
+    stand_in.pinned += size;
     return buffer;
 }
 
@@ -160,9 +171,30 @@ static bool has_changed(const struct ggml_cgraph *graph) {
     return changed;
 }
 
+// FP4_ROUNDING exaggerates what an RTX 50 does unless it is told not to.
+static bool miscomputes(const struct ggml_tensor *node) {
+    const char *precision = getenv("GGML_CUDA_MMQ_PREC");
+    if (node->op != GGML_OP_MUL_MAT) return false;
+    return stand_in.fault == WRONG_IN_PROMPTS ? node->ne[1] >= MIN_OFFLOAD_ROWS : !precision || strcmp(precision, "q8") != 0;
+}
+
+static void compute_on_cpu(struct ggml_cgraph *graph) {
+    ggml_backend_t cpu = ggml_backend_init_by_type(GGML_BACKEND_DEVICE_TYPE_CPU, NULL);
+    ggml_backend_reg_t functions = ggml_backend_dev_backend_reg(cpu->device);
+    ((ggml_backend_set_n_threads_t)ggml_backend_reg_get_proc_address(functions, "ggml_backend_set_n_threads"))(cpu, 1);
+    for (int i = 0; i < graph->n_nodes; i++) {
+        struct ggml_cgraph one = {.n_nodes = 1, .nodes = graph->nodes + i, .use_counts = graph->use_counts, .visited_hash_set = graph->visited_hash_set};
+        ggml_backend_graph_compute(cpu, &one);
+        struct ggml_tensor *node = graph->nodes[i];
+        for (int64_t j = miscomputes(node) ? ggml_nelements(node) - 1 : -1; j >= 0; j -= 2) ((float *)node->data)[j] = 0;
+    }
+    ggml_backend_free(cpu);
+}
+
 static enum ggml_status compute(ggml_backend_t backend, struct ggml_cgraph *graph) {
     if (stand_in.fault == ABORT_IN_GRAPH) GGML_ABORT("the stand-in GPU was told to abort");
     if (stand_in.fault == FAIL_IN_GRAPH) return GGML_STATUS_FAILED;
+    if (computes()) compute_on_cpu(graph);
     stand_in.graphs_computed++;
     stand_in.graphs_changed += graph->n_nodes > 0 && has_changed(graph);
     return GGML_STATUS_SUCCESS;

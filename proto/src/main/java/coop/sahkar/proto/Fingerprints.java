@@ -19,11 +19,17 @@ import java.util.stream.IntStream;
  */
 @Internal
 public final class Fingerprints {
-    /** A probe's first rows are one batch; GPUs use other kernels from nine rows on. */
+    /** A probe's first rows are one small batch, like drafts or concurrent chats. */
     public static final int BATCH_ROWS = 16;
 
-    /** The remaining rows are computed one at a time, like generated tokens. */
+    /** The next rows are computed one at a time, like generated tokens. */
     public static final int ROWS = BATCH_ROWS + 5;
+
+    /**
+     * A self-test adds a batch of this size: GPUs choose their kernels for prompts from 25 to 64
+     * rows on. It is never sent.
+     */
+    public static final int PROMPT_ROWS = 64;
 
     /** A larger difference is a fault. docs/internals/audits.md has the measurements behind it. */
     public static final double LIMIT = 0.2;
@@ -63,6 +69,9 @@ public final class Fingerprints {
         public void set(int index, int row, float[] values) {
             while (parts.size() <= index) {
                 parts.add(new float[FLOATS]);
+            }
+            if (row >= ROWS && parts.get(index).length == FLOATS) {
+                parts.set(index, Arrays.copyOf(parts.get(index), FLOATS + PROMPT_ROWS * BUCKETS));
             }
             double[] sums = new double[BUCKETS];
             for (int i = 0; i < values.length; i++) {
@@ -130,14 +139,15 @@ public final class Fingerprints {
     }
 
     private static boolean isFinite(float[] part) {
-        return IntStream.range(0, FLOATS).allMatch(i -> Float.isFinite(part[i]));
+        return IntStream.range(0, part.length).allMatch(i -> Float.isFinite(part[i]));
     }
 
     /** Returns the index of the first layer that has NaN or infinite values, or adds nothing. */
     public OptionalInt firstSuspect() {
         return IntStream.range(0, parts.size())
                 .filter(i ->
-                        !isFinite(parts.get(i)) || Arrays.equals(parts.get(i), new float[FLOATS]))
+                        !isFinite(parts.get(i))
+                                || Arrays.equals(parts.get(i), new float[parts.get(i).length]))
                 .findFirst();
     }
 
@@ -163,6 +173,9 @@ public final class Fingerprints {
             }
             double share =
                     Math.max(distance(a, b, 0, BATCH_ROWS), distance(a, b, BATCH_ROWS, ROWS));
+            for (int row = ROWS; row < Math.min(a.length, b.length) / BUCKETS; row += BATCH_ROWS) {
+                share = Math.max(share, distance(a, b, row, row + BATCH_ROWS));
+            }
             if (share - AMPLIFICATION * inherited > largest.share()) {
                 largest = new Difference(i, share - AMPLIFICATION * inherited);
             }

@@ -27,10 +27,13 @@ import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
+import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.llama.StageOptions.KvType;
+import coop.sahkar.worker.llama.WeightPlacement;
 import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
@@ -202,6 +205,19 @@ final class StandInChecks {
             softly.assertThat(worker.messages.getLast()).contains("a GPU cache of");
             assertWithinPlan(worker, shard, loaded);
             softly.assertThat(gpu.get(Field.PEAK)).isGreaterThan(1_900 * MIB);
+        }
+    }
+
+    void expertsBeyondALimitAreNotPinned() throws Exception {
+        Shard shard = shard(GPT_OSS_20B, new Span(12, 16));
+        long layerBytes = 404 * MIB;
+        WeightPlacement weights =
+                new WeightPlacement(5, 4, false)
+                        .pinningAtMost(3 * layerBytes / 2, LayerBytes.uniform(4, layerBytes));
+        assertThat(library.gpus()).hasSize(1);
+        gpu.set(Field.PINNED, 0);
+        try (LlamaModel _ = LlamaModel.load(library, shard.file(), weights)) {
+            softly.assertThat(gpu.get(Field.PINNED)).isBetween(layerBytes / 2, 3 * layerBytes / 2);
         }
     }
 

@@ -48,7 +48,11 @@ record StandInGpu(Path release, Backend backend) {
         FAIL_IN_GRAPH,
         FAIL_TO_START,
         WRONG_VALUES,
-        NAN_IN_LAYERS
+        NAN_IN_LAYERS,
+        /** It computes, correctly if CUDA is told to keep activations at eight bits. */
+        FP4_ROUNDING,
+        /** It computes, correctly in batches below 32 rows. */
+        WRONG_IN_PROMPTS
     }
 
     /** The settings and counters, in the order of the struct {@code stand_in}. */
@@ -63,7 +67,8 @@ record StandInGpu(Path release, Backend backend) {
         COPIES,
         GRAPHS_COMPUTED,
         GRAPHS_BUILT,
-        GRAPHS_CHANGED
+        GRAPHS_CHANGED,
+        PINNED
     }
 
     /**
@@ -91,6 +96,7 @@ record StandInGpu(Path release, Backend backend) {
                 "-DBACKEND=\"" + backend.ggmlName + "\"",
                 "-DMEMORY_MIB=" + memoryMib,
                 "-DFAULT=" + fault.ordinal(),
+                "-lggml",
                 "-lggml-base");
         return gpu;
     }

@@ -53,6 +53,7 @@ class StandInGpuIT {
         run(
                 Backend.CUDA,
                 "aPromptUploadsExpertsNoMoreOftenThanInLlamaServer",
+                "expertsBeyondALimitAreNotPinned",
                 "aCacheForExpertsTakesTheMemoryThatIsLeft");
     }
 

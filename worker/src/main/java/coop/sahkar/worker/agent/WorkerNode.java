@@ -56,6 +56,7 @@ import coop.sahkar.worker.agent.control.RepairClient;
 import coop.sahkar.worker.agent.control.TicketKeys;
 import coop.sahkar.worker.agent.host.DiskReclaimer;
 import coop.sahkar.worker.agent.host.GpuAllocator;
+import coop.sahkar.worker.agent.host.HardwareReport;
 import coop.sahkar.worker.agent.host.HostOptions;
 import coop.sahkar.worker.agent.host.HostPorts;
 import coop.sahkar.worker.agent.host.HostedHeads;
@@ -287,6 +288,7 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     private void start() {
+        opened.add(new HardwareReport(options.data(), gpus.detector(), host, time));
         listener.onReady(self);
         host.start();
         links.start(options.coordinators());

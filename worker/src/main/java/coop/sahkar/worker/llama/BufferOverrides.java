@@ -12,7 +12,7 @@ import java.util.stream.IntStream;
 final class BufferOverrides {
     private static final String EMBEDDING_OR_OUTPUT = "^(token_embd|output)\\.weight$";
     private static final int TENSOR_ALIGNMENT = 64;
-    private static final int MAX_OVERRIDES = 2;
+    private static final int MAX_OVERRIDES = 3;
 
     private final Symbols symbols;
 
@@ -29,13 +29,16 @@ final class BufferOverrides {
                 overrides.setAtIndex(ADDRESS, next++, arena.allocateFrom(EMBEDDING_OR_OUTPUT));
                 overrides.setAtIndex(ADDRESS, next++, plainHostBufferType(arena));
             }
+            if (placement.pageableExpertLayers() > 0) { // the first match counts
+                overrides.setAtIndex(
+                        ADDRESS,
+                        next++,
+                        arena.allocateFrom(experts(placement.pageableExpertLayers())));
+                overrides.setAtIndex(ADDRESS, next++, plainHostBufferType(arena));
+            }
             if (placement.hostExpertLayers() > 0) {
-                String layers =
-                        IntStream.range(0, placement.hostExpertLayers())
-                                .mapToObj(Integer::toString)
-                                .collect(Collectors.joining("|"));
-                String experts = "^blk\\.(" + layers + ")\\." + WeightPlacement.EXPERT_TENSOR;
-                overrides.setAtIndex(ADDRESS, next++, arena.allocateFrom(experts));
+                overrides.setAtIndex(
+                        ADDRESS, next++, arena.allocateFrom(experts(placement.hostExpertLayers())));
                 overrides.setAtIndex(
                         ADDRESS,
                         next,
@@ -49,8 +52,8 @@ final class BufferOverrides {
     }
 
     /**
-     * A buffer type that is never repacked. Given the CPU's own type, llama.cpp would store a
-     * matrix that is both embedding and output twice: once as it is, and once repacked.
+     * A buffer type that is never pinned or repacked. Given the CPU's own type, llama.cpp would
+     * store a matrix that is both embedding and output twice: once as it is, and once repacked.
      */
     private MemorySegment plainHostBufferType(Arena arena) throws Throwable {
         MemorySegment memory = arena.allocate(TENSOR_ALIGNMENT, TENSOR_ALIGNMENT);
@@ -64,5 +67,13 @@ final class BufferOverrides {
                                 .invokeExact(buffer);
         symbols.ofVoid("ggml_backend_buffer_free", ADDRESS).invokeExact(buffer);
         return type;
+    }
+
+    private static String experts(int leadingLayers) {
+        return IntStream.range(0, leadingLayers)
+                .mapToObj(Integer::toString)
+                .collect(
+                        Collectors.joining(
+                                "|", "^blk\\.(", ")\\." + WeightPlacement.EXPERT_TENSOR));
     }
 }

@@ -47,7 +47,8 @@ public final class ComputeBuffers {
                     }
                 });
         try (LlamaModel model =
-                LlamaModel.load(library, file, placement, mtp, LlamaModel.Weights.NONE)) {
+                LlamaModel.load(
+                        library, file, placement, mtp, LlamaModel.Weights.NONE, () -> false)) {
             contexts.openAndClose(model);
         } finally {
             library.log().endDiversion();

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -46,20 +47,26 @@ public final class GpuCrashRestart {
 
     private static volatile @Nullable GpuCrashRestart installed;
 
-    private final MethodHandle closeRange;
-    private final MethodHandle exec;
-    private final MemorySegment program;
-    private final MemorySegment arguments;
+    private final Consumer<String> onCrash;
 
-    private GpuCrashRestart(SymbolLookup system, String path, List<String> command, Arena arena) {
-        Symbols calls = new Symbols(system, "the system's C library");
-        closeRange = calls.of("close_range", JAVA_INT, JAVA_INT, JAVA_INT, JAVA_INT);
-        exec = calls.of("execv", JAVA_INT, ADDRESS, ADDRESS);
-        program = arena.allocateFrom(path);
-        arguments = arena.allocate(ADDRESS, command.size() + 1L);
-        for (int i = 0; i < command.size(); i++) {
-            arguments.setAtIndex(ADDRESS, i, arena.allocateFrom(command.get(i), ISO_8859_1));
-        }
+    /** Null if the process cannot be restarted. */
+    private final @Nullable Exec exec;
+
+    private record Exec(
+            MethodHandle closeRange,
+            MethodHandle execv,
+            MemorySegment program,
+            MemorySegment arguments) {}
+
+    private GpuCrashRestart(Consumer<String> onCrash, @Nullable Exec exec) {
+        this.onCrash = onCrash;
+        this.exec = exec;
+    }
+
+    /** True if this process was restarted after a crash of any backend. */
+    public static boolean isRestarted() {
+        return System.getProperties().stringPropertyNames().stream()
+                .anyMatch(name -> name.startsWith(PROPERTY_PREFIX));
     }
 
     /** True if this process was restarted after a crash of this backend. */
@@ -79,28 +86,44 @@ public final class GpuCrashRestart {
      * @param symbols of the library that loads the GPU backends
      * @param arena must stay open until the process ends
      * @param backend the one to blame, until the next call
+     * @param onCrash receives the reason, before the process restarts or ends
      */
-    static void install(Symbols symbols, Arena arena, GpuBackend backend) {
+    static void install(
+            Symbols symbols, Arena arena, GpuBackend backend, Consumer<String> onCrash) {
+        GpuCrashRestart restart = new GpuCrashRestart(onCrash, prepareExec(backend, arena));
+        if (symbols.has("ggml_set_abort_callback")) {
+            restart.hook(symbols, "ggml_set_abort_callback", "onAbort", arena, MemorySegment.class);
+        }
+        if (symbols.has(SET_TERMINATE)) {
+            restart.hook(symbols, SET_TERMINATE, "onTerminate", arena);
+        }
+        installed = restart;
+    }
+
+    private static @Nullable Exec prepareExec(GpuBackend backend, Arena arena) {
         SymbolLookup system = Linker.nativeLinker().defaultLookup();
         String path = ProcessHandle.current().info().command().orElse("");
         if (path.isEmpty()
                 || !Files.isReadable(COMMAND_LINE)
-                || system.find("close_range").isEmpty()
-                || !symbols.has(SET_TERMINATE)
-                || !symbols.has("ggml_set_abort_callback")) {
-            return;
+                || system.find("close_range").isEmpty()) {
+            return null;
         }
         try {
             List<String> command =
                     restartCommand(Files.readString(COMMAND_LINE, ISO_8859_1), backend.name());
-            GpuCrashRestart restart = new GpuCrashRestart(system, path, command, arena);
-            restart.hook(symbols, "ggml_set_abort_callback", "onAbort", arena, MemorySegment.class);
-            restart.hook(symbols, SET_TERMINATE, "onTerminate", arena);
-            installed = restart;
+            MemorySegment arguments = arena.allocate(ADDRESS, command.size() + 1L);
+            for (int i = 0; i < command.size(); i++) {
+                arguments.setAtIndex(ADDRESS, i, arena.allocateFrom(command.get(i), ISO_8859_1));
+            }
+            Symbols calls = new Symbols(system, "the system's C library");
+            return new Exec(
+                    calls.of("close_range", JAVA_INT, JAVA_INT, JAVA_INT, JAVA_INT),
+                    calls.of("execv", JAVA_INT, ADDRESS, ADDRESS),
+                    arena.allocateFrom(path),
+                    arguments);
         } catch (IOException e) {
-            LOG.debug(
-                    "Cannot install the crash handler; a GPU driver failure will end this process: {}",
-                    e.toString());
+            LOG.debug("A GPU driver failure will end this process: {}", e.toString());
+            return null;
         }
     }
 
@@ -139,23 +162,36 @@ public final class GpuCrashRestart {
     /** Called by ggml, on any thread, before it aborts the process. */
     @SuppressWarnings("unused")
     private void onAbort(MemorySegment message) {
-        restart("llama.cpp crashed: " + message.reinterpret(Long.MAX_VALUE).getString(0));
+        crash(message.reinterpret(Long.MAX_VALUE).getString(0));
     }
 
     /** Called by the C++ runtime for an uncaught exception. */
     @SuppressWarnings("unused")
     private void onTerminate() {
-        restart("llama.cpp crashed: uncaught C++ exception");
+        crash("uncaught C++ exception");
     }
 
-    /** Returns only if the system call fails. */
+    private void crash(String reason) {
+        onCrash.accept(reason);
+        restart("llama.cpp crashed: " + reason);
+    }
+
+    /** Returns only if that is impossible. */
     private void restart(String reason) {
+        if (exec == null) {
+            LOG.error("{}", reason);
+            return;
+        }
         try {
             LOG.error("{}; restarting without this GPU backend", reason);
             int closeResult =
-                    (int) closeRange.invokeExact(FIRST_NON_STDIO_FD, LAST_FD, CLOSE_RANGE_CLOEXEC);
+                    (int)
+                            exec.closeRange()
+                                    .invokeExact(FIRST_NON_STDIO_FD, LAST_FD, CLOSE_RANGE_CLOEXEC);
             int result =
-                    closeResult == 0 ? (int) exec.invokeExact(program, arguments) : closeResult;
+                    closeResult == 0
+                            ? (int) exec.execv().invokeExact(exec.program(), exec.arguments())
+                            : closeResult;
             LOG.error("Restart failed: the system call returned {}", result);
         } catch (Throwable t) {
             LOG.error("Restart failed", t);

@@ -44,7 +44,7 @@ final class LayerTap {
                                 calls,
                                 model.width(),
                                 model.residualStreams(),
-                                Fingerprints.BATCH_ROWS,
+                                Fingerprints.PROMPT_ROWS,
                                 Arena.ofAuto())
                         : null;
     }

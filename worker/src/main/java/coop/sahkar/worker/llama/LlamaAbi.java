@@ -9,6 +9,7 @@ import java.lang.foreign.SegmentAllocator;
 import java.lang.foreign.StructLayout;
 import java.lang.invoke.MethodHandle;
 import java.util.OptionalInt;
+import java.util.function.BooleanSupplier;
 
 /**
  * Abstracts the differences between llama.cpp releases: the layout and defaults of the parameter
@@ -127,10 +128,15 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
      * @return the model, or NULL on failure; llama.cpp's log then has the reason
      */
     final MemorySegment loadModel(
-            String path, WeightPlacement placement, boolean mtp, LlamaModel.Weights weights) {
+            String path,
+            WeightPlacement placement,
+            boolean mtp,
+            LlamaModel.Weights weights,
+            BooleanSupplier cancelled) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = modelDefaults(arena.allocate(modelLayout));
             setModelParams(params, placement, arena);
+            params.set("progress_callback", LoadProgress.callback(cancelled, arena));
             if (mtp) {
                 params.set("load_mtp", true);
             }

@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -228,6 +229,9 @@ public final class LlamaLibrary {
     private static LlamaLibrary load(Path origin, List<Path> files, boolean backends)
             throws StageException {
         ComputeThreads.configureOpenMp();
+        // An RTX 50 would round the activations of FP4 weights to four bits, which no self-test can
+        // tell from a fault.
+        NativeEnvironment.setDefault("GGML_CUDA_MMQ_PREC", "q8");
         try {
             SymbolLookup lookup =
                     files.stream()
@@ -372,9 +376,9 @@ public final class LlamaLibrary {
         gpuFailed = true;
     }
 
-    /** Makes this process restart without this backend if a GPU driver crashes it. */
-    public void restartOnGpuCrash(GpuBackend backend) {
-        GpuCrashRestart.install(symbols, PROCESS_ARENA, backend);
+    /** See {@link GpuCrashRestart#install}. */
+    public void restartOnGpuCrash(GpuBackend backend, Consumer<String> onCrash) {
+        GpuCrashRestart.install(symbols, PROCESS_ARENA, backend, onCrash);
     }
 
     /** True after {@link #markGpuFailed} was called. */

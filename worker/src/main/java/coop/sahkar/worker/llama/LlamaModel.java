@@ -20,6 +20,7 @@ import java.util.Arrays;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
@@ -108,12 +109,23 @@ public final class LlamaModel implements AutoCloseable {
     public static LlamaModel load(
             LlamaLibrary library, Path file, WeightPlacement placement, boolean mtp)
             throws StageException {
-        return load(library, file, placement, mtp, Weights.READ);
+        return load(library, file, placement, mtp, () -> false);
+    }
+
+    /** The same, and fails soon after {@code cancelled} is true. */
+    public static LlamaModel load(
+            LlamaLibrary library,
+            Path file,
+            WeightPlacement placement,
+            boolean mtp,
+            BooleanSupplier cancelled)
+            throws StageException {
+        return load(library, file, placement, mtp, Weights.READ, cancelled);
     }
 
     /** Maps a shard for the CPU. It computes more slowly, but its weights take only page cache. */
     public static LlamaModel map(LlamaLibrary library, Path file) throws StageException {
-        return load(library, file, WeightPlacement.CPU, false, Weights.MAPPED);
+        return load(library, file, WeightPlacement.CPU, false, Weights.MAPPED, () -> false);
     }
 
     static LlamaModel load(
@@ -121,7 +133,8 @@ public final class LlamaModel implements AutoCloseable {
             Path file,
             WeightPlacement placement,
             boolean mtp,
-            Weights weights)
+            Weights weights,
+            BooleanSupplier cancelled)
             throws StageException {
         checkFile(file);
         if (placement.shares().stream().anyMatch(share -> share.card().isMetal())) {
@@ -138,9 +151,15 @@ public final class LlamaModel implements AutoCloseable {
             raw =
                     library.abi()
                             .loadModel(
-                                    file.toAbsolutePath().toString(), placement, loadMtp, weights);
+                                    file.toAbsolutePath().toString(),
+                                    placement,
+                                    loadMtp,
+                                    weights,
+                                    cancelled);
             if (raw.address() == 0) {
-                throw loadFailure(file, library.log().errors());
+                throw cancelled.getAsBoolean()
+                        ? new StageException("the load was cancelled")
+                        : loadFailure(file, library.log().errors());
             }
         } finally {
             LOAD_LOCK.unlock();

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.llama;
 
 import static coop.sahkar.proto.Fingerprints.BATCH_ROWS;
+import static coop.sahkar.proto.Fingerprints.PROMPT_ROWS;
 import static coop.sahkar.proto.Fingerprints.ROWS;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 
@@ -29,9 +30,15 @@ import java.util.stream.IntStream;
  *
  * @param span the layers in the model's file
  * @param options the threads and the KV type to use
+ * @param prompt see {@link #withPrompt}; an encoder's first batch is that wide anyway
  */
 public record LlamaProbe(
-        LlamaModel model, Span span, int blockCount, StageOptions options, boolean encoder)
+        LlamaModel model,
+        Span span,
+        int blockCount,
+        StageOptions options,
+        boolean encoder,
+        boolean prompt)
         implements LayerProbe {
     /** llama.cpp pads a KV cache to this many cells. */
     private static final int KV_CELLS = 256;
@@ -45,6 +52,22 @@ public record LlamaProbe(
 
     private static final int BF16_SHIFT = 16;
 
+    /** Creates the probe that workers compare with each other. */
+    public LlamaProbe(
+            LlamaModel model, Span span, int blockCount, StageOptions options, boolean encoder) {
+        this(model, span, blockCount, options, encoder, false);
+    }
+
+    @Override
+    public LayerProbe withPrompt() {
+        return new LlamaProbe(model, span, blockCount, options, encoder, !encoder);
+    }
+
+    @Override
+    public boolean uploadsWeights() {
+        return model.hasHostExperts();
+    }
+
     @Override
     public boolean usesGpu() {
         return model.usesGpu();
@@ -53,7 +76,12 @@ public record LlamaProbe(
     @Override
     public Trace run(long seed, ByteString input, Set<Integer> inputsOf) throws StageException {
         StageOptions small =
-                new StageOptions(options.threads(), KV_CELLS, 1, BATCH_ROWS, options.kvType());
+                new StageOptions(
+                        options.threads(),
+                        KV_CELLS,
+                        1,
+                        prompt ? PROMPT_ROWS : BATCH_ROWS,
+                        options.kvType());
         return model.whileOpen(() ->
                 encoder
                         ? encode(small, new Random(seed))
@@ -85,7 +113,7 @@ public record LlamaProbe(
     }
 
     private static int batchSize(int firstRow) {
-        return firstRow == 0 ? BATCH_ROWS : 1;
+        return firstRow == 0 ? BATCH_ROWS : firstRow == ROWS ? PROMPT_ROWS : 1;
     }
 
     /** One probe of a decoder. */
@@ -103,18 +131,19 @@ public record LlamaProbe(
         }
 
         Trace run(StageOptions small, Random random, ByteString input) throws StageException {
+            int totalRows = ROWS + (prompt ? PROMPT_ROWS : 0);
             LayerTap tap = new LayerTap(model, this::onOutput);
 
             try (Arena arena = Arena.ofConfined();
                     LlamaStage stage = model.openStage(span, blockCount, small)) {
                 int width = span.isHead() ? 0 : stage.shape().width();
-                if (!input.isEmpty() && input.size() != ROWS * width * Short.BYTES) {
+                if (!input.isEmpty() && input.size() != totalRows * width * Short.BYTES) {
                     throw new StageException("the rows of a probe do not have the model's width");
                 }
                 ShortBuffer given = input.asReadOnlyByteBuffer().asShortBuffer();
-                BatchInput rows = new BatchInput(arena, BATCH_ROWS, stage.shape().width());
+                BatchInput rows = new BatchInput(arena, small.maxRows(), stage.shape().width());
                 stage.observe(tap);
-                for (; firstRow < ROWS; firstRow += rows.count()) {
+                for (; firstRow < totalRows; firstRow += rows.count()) {
                     fill(rows, width, random, given);
                     tap.arm(rows.count());
                     stage.compute(rows);

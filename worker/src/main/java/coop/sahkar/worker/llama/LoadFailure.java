@@ -23,6 +23,7 @@ final class LoadFailure {
 
     private static final int RTLD_NOW = 2;
     private static final int ERROR_MOD_NOT_FOUND = 126;
+    private static final int ERROR_SYSTEM_INTEGRITY_POLICY_VIOLATION = 4551;
 
     /** The messages of glibc and musl. */
     private static final Pattern MISSING_LIBRARY =
@@ -54,6 +55,10 @@ final class LoadFailure {
             return Optional.empty();
         }
         int error = Kernel32.INSTANCE.GetLastError();
+        if (error == ERROR_SYSTEM_INTEGRITY_POLICY_VIOLATION) {
+            return Optional.of(
+                    "Smart App Control or a company's policy blocks it, since it is not signed; use Sahkar in WSL instead");
+        }
         return Optional.of(
                 error == ERROR_MOD_NOT_FOUND
                         ? "a DLL that it needs is missing; install the GPU maker's current driver, and the Visual C++ runtime"

@@ -10,7 +10,10 @@ import java.lang.foreign.Linker;
 final class NativeEnvironment {
     private NativeEnvironment() {}
 
-    /** Sets a variable unless it is set. Does nothing on Windows, where none is needed. */
+    /**
+     * Sets a variable unless it is set. Does nothing on Windows, where {@code sahkar.cmd} sets
+     * them.
+     */
     static synchronized void setDefault(String name, String value) {
         if (LoadFailure.WINDOWS) {
             return;

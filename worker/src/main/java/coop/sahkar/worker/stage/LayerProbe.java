@@ -34,4 +34,14 @@ public interface LayerProbe {
     Trace run(long seed, ByteString input, Set<Integer> inputsOf) throws StageException;
 
     boolean usesGpu();
+
+    /** Returns a probe that ends with a batch of {@link Fingerprints#PROMPT_ROWS}. */
+    default LayerProbe withPrompt() {
+        return this;
+    }
+
+    /** See {@link Stage#uploadsWeights}. */
+    default boolean uploadsWeights() {
+        return false;
+    }
 }

@@ -170,7 +170,8 @@ class ResidentMemoryTest {
                         shard,
                         WeightPlacement.CPU,
                         true,
-                        LlamaModel.Weights.NONE)) {
+                        LlamaModel.Weights.NONE,
+                        () -> false)) {
             return model.cpuRows(footprint, KV_CELLS);
         }
     }

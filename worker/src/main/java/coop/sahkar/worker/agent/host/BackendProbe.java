@@ -51,12 +51,15 @@ final class BackendProbe {
     /** The child's exit code after a failure that llama.cpp has reported in an orderly way. */
     private static final int EXIT_ERROR = 70;
 
-    /** The exit codes after SIGHUP, SIGINT, SIGKILL and SIGTERM, which no driver sends. */
-    private static final List<Integer> KILLED = List.of(129, 130, 137, 143);
+    /**
+     * The exit codes after SIGHUP, SIGINT, SIGKILL and SIGTERM, and after Windows has closed the
+     * console or the session. No driver causes them.
+     */
+    private static final List<Integer> KILLED = List.of(129, 130, 137, 143, 0xC000013A, 0x40010004);
 
     private static final Pattern CAUSE =
             Pattern.compile("(?i)error|exception|\\.(c|cpp|cu|m):\\d+: ");
-    private static final Pattern OUT_OF_MEMORY = Pattern.compile("(?i)out ?of ?\\w* ?memory");
+    static final Pattern OUT_OF_MEMORY = Pattern.compile("(?i)out ?of ?\\w* ?memory");
     private static final int ROWS = 32;
     private static final int ALL_LAYERS = 999;
     private static final RandomModel MODEL =
@@ -78,9 +81,12 @@ final class BackendProbe {
 
     enum Outcome {
         PASSED,
-        /** It has crashed or hung. */
+
         CRASHED,
-        /** It has failed in a way that may pass, such as a lack of GPU memory. */
+        /**
+         * It has failed in a way that may pass, such as a lack of GPU memory, or a timeout on a
+         * machine that slept.
+         */
         FAILED,
         /** The probe did not run, or found no GPU. */
         INCONCLUSIVE
@@ -159,7 +165,7 @@ final class BackendProbe {
         try {
             if (!child.waitFor(TIMEOUT)) {
                 return new Result(
-                        Outcome.CRASHED, "no result in %d minutes".formatted(TIMEOUT.toMinutes()));
+                        Outcome.FAILED, "no result in %d minutes".formatted(TIMEOUT.toMinutes()));
             }
         } finally {
             child.destroyForcibly();

@@ -23,8 +23,14 @@ import org.slf4j.LoggerFactory;
 final class BackendVerdicts {
     private static final Logger LOG = LoggerFactory.getLogger(BackendVerdicts.class);
 
-    /** A power cut looks like a crash too, so the first one only causes another probe. */
-    private static final int MAX_CRASHES = 2;
+    /** A backend is given up at this many points without a good load between them. */
+    private static final int MAX_POINTS = 6;
+
+    /** An end without a known cause is one point: a power cut or {@code kill -9} looks the same. */
+    private static final int CRASH_POINTS = 3;
+
+    /** Releases up to 0.2.0 gave a backend up with these words after two stops during loads. */
+    private static final String UNPROVEN_BAN = "this worker has crashed with it ";
 
     private static final String PASSED = "passed";
 
@@ -46,10 +52,10 @@ final class BackendVerdicts {
     /**
      * What is known about a backend.
      *
-     * @param crashes how often a worker has died while it first used the backend
+     * @param points see {@link #MAX_POINTS}
      * @param result {@link #PASSED}, the reason for a failure, or empty if a probe is due
      */
-    private record Verdict(int crashes, String result) {}
+    private record Verdict(int points, String result) {}
 
     /**
      * Opens the verdicts in a folder, which need not exist.
@@ -90,9 +96,7 @@ final class BackendVerdicts {
     /** True if the backend has crashed a worker or a probe, so that even loading it is a risk. */
     boolean isSuspect(GpuBackend backend) {
         Verdict verdict = read(backend);
-        return verdict.result().isEmpty()
-                ? verdict.crashes() > 0
-                : !verdict.result().equals(PASSED);
+        return verdict.result().isEmpty() ? verdict.points() > 0 : !verdict.result().equals(PASSED);
     }
 
     /**
@@ -110,26 +114,39 @@ final class BackendVerdicts {
         }
         BackendProbe.Result result = probe.apply(backend);
         if (result.outcome() == Outcome.PASSED || result.outcome() == Outcome.CRASHED) {
-            write(backend, new Verdict(verdict.crashes(), result.failure().orElse(PASSED)));
+            write(backend, new Verdict(verdict.points(), result.failure().orElse(PASSED)));
         }
         return result.failure();
     }
 
-    /** Records that a worker has died while it first used this backend. */
+    /** Records that llama.cpp or the driver has crashed during a load. */
     void onCrash(GpuBackend backend) {
-        int crashes = read(backend).crashes() + 1;
-        write(
+        addPoints(backend, CRASH_POINTS, "it has crashed the worker repeatedly during loads");
+    }
+
+    /** Records that a worker has ended during a load, although it was not told to stop. */
+    void onUnexplainedEnd(GpuBackend backend) {
+        addPoints(
                 backend,
-                new Verdict(
-                        crashes,
-                        crashes < MAX_CRASHES
-                                ? ""
-                                : "this worker has crashed with it %d times".formatted(crashes)));
+                1,
+                "the worker has ended repeatedly during loads with it, without being told to stop");
+    }
+
+    private void addPoints(GpuBackend backend, int added, String reason) {
+        int points = read(backend).points() + added;
+        write(backend, new Verdict(points, points < MAX_POINTS ? "" : reason));
+    }
+
+    /** Forgets earlier crashes. */
+    void onGoodLoad(GpuBackend backend) {
+        if (read(backend).points() > 0 && failure(backend).isEmpty()) {
+            write(backend, new Verdict(0, PASSED));
+        }
     }
 
     /** Records that the backend has computed wrong values. */
     void onWrongValues(GpuBackend backend, String finding) {
-        write(backend, new Verdict(read(backend).crashes(), finding));
+        write(backend, new Verdict(read(backend).points(), finding));
     }
 
     /** Returns the recorded reason why a backend must not be used. */
@@ -138,8 +155,7 @@ final class BackendVerdicts {
                 .filter(result -> !result.isEmpty() && !result.equals(PASSED));
     }
 
-    /** The backend's verdict; deleting it makes the next start try again. */
-    Path file(GpuBackend backend) {
+    private Path file(GpuBackend backend) {
         return folder.resolve(backend.name());
     }
 
@@ -150,7 +166,9 @@ final class BackendVerdicts {
     private Verdict read(GpuBackend backend) {
         try {
             List<String> lines = Files.readAllLines(file(backend));
-            if (lines.size() == 3 && lines.getFirst().equals(fingerprint(backend))) {
+            if (lines.size() == 3
+                    && lines.getFirst().equals(fingerprint(backend))
+                    && !lines.get(2).startsWith(UNPROVEN_BAN)) {
                 return new Verdict(Integer.parseInt(lines.get(1)), lines.get(2));
             }
         } catch (IOException | NumberFormatException e) {
@@ -162,7 +180,7 @@ final class BackendVerdicts {
     private void write(GpuBackend backend, Verdict verdict) {
         String text =
                 String.join(
-                        "\n", fingerprint(backend), "" + verdict.crashes(), verdict.result(), "");
+                        "\n", fingerprint(backend), "" + verdict.points(), verdict.result(), "");
         try {
             Files.createDirectories(folder);
             AtomicFiles.write(file(backend), text.getBytes(StandardCharsets.UTF_8));

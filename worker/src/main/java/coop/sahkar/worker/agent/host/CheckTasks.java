@@ -115,7 +115,9 @@ final class CheckTasks {
                     : result(
                             layers.key().span(),
                             prober.recompute(
-                                    layers, task.getSeed(), task.getInput(), cancellation));
+                                    layers,
+                                    probe -> probe.run(task.getSeed(), task.getInput(), Set.of()),
+                                    cancellation));
         } catch (StageException | InterruptedException | RuntimeException e) {
             LOG.debug("a check has failed", e);
             return CheckResult.newBuilder().setFailure(String.valueOf(e.getMessage()));

@@ -3,6 +3,7 @@ package coop.sahkar.worker.agent.host;
 import static coop.sahkar.worker.agent.host.GpuDetector.dedicated;
 import static coop.sahkar.worker.agent.host.GpuDetector.names;
 
+import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.proto.ByteSizes;
@@ -11,6 +12,7 @@ import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.worker.agent.config.GpuOffload;
+import coop.sahkar.worker.agent.config.MemoryUse;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.host.GpuPlan.Budget;
@@ -56,6 +58,8 @@ public final class GpuAllocator {
      * by one part in this many, because the coordinator plans with that footprint.
      */
     private static final int UNIFIED_TOLERANCE_DIVISOR = 10;
+
+    private static final int PINNED_DIVISOR = 3;
 
     private final LlamaLibrary library;
     private final GpuOffload gpuUse;
@@ -154,9 +158,29 @@ public final class GpuAllocator {
                                     ByteSizes.formatRoundedUp(plan.hostBytes()),
                                     ByteSizes.format(freeHostBytes)));
         }
+        WeightPlacement weights =
+                plan.weights()
+                        .pinningAtMost(maxPinnedBytes() - reservedHostBytes, shard.expertBytes());
         reservedHostBytes += plan.hostBytes();
         reservedGpuBytes += plan.gpuBytes();
-        return plan;
+        return new GpuPlan(
+                weights,
+                plan.rows(),
+                plan.bufferBytes(),
+                plan.hostBytes(),
+                plan.expertCacheBytes());
+    }
+
+    /** Windows pins less than half of the RAM, also for WSL, and CUDA needs some of that itself. */
+    private static long maxPinnedBytes() {
+        return WindowsProcess.IS_WINDOWS || System.getProperty("os.version").contains("microsoft")
+                ? MemoryUse.read().totalBytes() / PINNED_DIVISOR
+                : Long.MAX_VALUE;
+    }
+
+    /** The free memory of the cards, as their driver reports it; 0 if the plan uses none. */
+    long freeBytes(GpuPlan plan) throws StageException {
+        return plan.usesGpu() ? freeBytes(detector.chosenCards()) : 0;
     }
 
     private GpuPlan.Shard describe(Request request, boolean forGpu) throws StageException {

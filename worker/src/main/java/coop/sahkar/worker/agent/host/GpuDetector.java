@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerListener;
@@ -10,36 +11,40 @@ import coop.sahkar.worker.llama.GpuCrashRestart;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.ArrayBlockingQueue;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Finds the GPUs that a worker may use, and tells the donor why others are not used.
  *
  * <p>A GPU driver can crash the whole process, so each backend first passes a {@link BackendProbe}.
- * {@link GpuCrashRestart} handles the later crashes that can be intercepted. For the rest, a marker
- * file names the backend while it loads or is first used; if the file is still there at the next
- * start, that counts against the backend. The next backend takes the place of one that has failed.
+ * {@link GpuCrashRestart} handles the later crashes that can be intercepted. For the rest, a {@link
+ * CrashMarker} counts against the backend. The next backend takes the place of one that has failed.
  */
 public final class GpuDetector {
-    private static final Logger LOG = LoggerFactory.getLogger(GpuDetector.class);
+
+    private static final String VERDICTS = "gpu-backends";
+    private static final int MAX_FINDINGS = 16;
 
     private final LlamaLibrary library;
     private final GpuOffload gpuUse;
-    private final Path crashMarker;
+    private final CrashMarker crashMarker;
+    private final Queue<String> findings = new ArrayBlockingQueue<>(MAX_FINDINGS);
+    private final Consumer<String> progress;
     private final Consumer<String> notices;
     private final Consumer<String> problems;
     private final Path data;
     private final BackendVerdicts verdicts;
     private final boolean usable;
+    private String cardsInUse = "";
 
     /** The backend that a crash is blamed on. */
     private volatile @Nullable GpuBackend active;
@@ -51,15 +56,18 @@ public final class GpuDetector {
             throws StageException {
         this.library = library;
         this.gpuUse = options.gpu();
-        this.notices = listener::onGpuStatus;
-        this.problems = listener::onGpuProblem;
+        this.progress = listener::onGpuStatus;
+        this.notices = progress.andThen(findings::offer);
+        this.problems =
+                message -> {
+                    findings.offer(message);
+                    listener.onGpuProblem(message);
+                };
         data = options.data();
-        crashMarker = data.resolve("card-on-trial");
+        crashMarker = new CrashMarker(data);
         verdicts =
                 new BackendVerdicts(
-                        data.resolve("gpu-backends"),
-                        BackendVerdicts.installedDrivers(),
-                        this::probe);
+                        data.resolve(VERDICTS), BackendVerdicts.installedDrivers(), this::probe);
         usable = gpuUse.maxLayers() > 0 && detect(options.dedicatedProcess());
     }
 
@@ -83,6 +91,7 @@ public final class GpuDetector {
         List<Gpu> all = library.gpus();
         deleteCrashMarker();
         List<Gpu> gpus = chosenCards();
+        cardsInUse = names(gpus.stream().filter(this::wouldUse).toList());
         active =
                 gpus.stream()
                         .filter(this::wouldUse)
@@ -90,7 +99,7 @@ public final class GpuDetector {
                         .flatMap(library::backendOf)
                         .orElse(null);
         if (ownProcess) {
-            Optional.ofNullable(active).ifPresent(library::restartOnGpuCrash);
+            Optional.ofNullable(active).ifPresent(this::blameCrashesOn);
         }
         for (String name : all.isEmpty() ? List.<String>of() : gpuUse.cards()) {
             if (all.stream().noneMatch(gpu -> gpu.isNamedBy(name))) {
@@ -122,12 +131,16 @@ public final class GpuDetector {
 
     /** Accepts the backends that work, and probes only those with a GPU that would be used. */
     private final class ProbingFilter implements GpuBackend.Filter {
-        private final String crashed = readCrashMarker();
+        private final Optional<CrashMarker.Left> left = crashMarker.read();
 
         @Override
         public Optional<String> beforeLoad(GpuBackend backend) {
-            if (backend.name().equals(crashed)) {
-                verdicts.onCrash(backend);
+            if (left.isPresent() && left.get().backend().equals(backend.name())) {
+                if (left.get().crashed()) {
+                    verdicts.onCrash(backend);
+                } else {
+                    verdicts.onUnexplainedEnd(backend);
+                }
             }
             if (GpuCrashRestart.hasCrashed(backend)) {
                 return verdicts.failure(backend)
@@ -140,7 +153,7 @@ public final class GpuDetector {
                     verdicts.isSuspect(backend) ? check(backend) : Optional.empty();
             if (rejection.isEmpty()) {
                 active = backend;
-                library.restartOnGpuCrash(backend);
+                blameCrashesOn(backend);
                 writeCrashMarker();
             }
             return rejection;
@@ -161,15 +174,14 @@ public final class GpuDetector {
     }
 
     private BackendProbe.Result probe(GpuBackend backend) {
-        notices.accept(
+        progress.accept(
                 "Testing the %s GPU backend; this can take minutes".formatted(backend.name()));
         return BackendProbe.run(backend, data.resolve("gpu-probe"));
     }
 
     private String remedy(GpuBackend backend) {
         return verdicts.isSuspect(backend)
-                ? ". Update the GPU's driver, or remove %s, and restart the worker"
-                        .formatted(verdicts.file(backend))
+                ? ". Update the GPU's driver, or try it again with 'sahkar llama --retry'"
                 : ". Restart the worker to try again";
     }
 
@@ -234,36 +246,55 @@ public final class GpuDetector {
         return usable && !library.hasGpuFailed();
     }
 
-    private String readCrashMarker() {
-        try {
-            return Files.readString(crashMarker).strip();
-        } catch (IOException _) {
-            return "";
-        }
+    private void blameCrashesOn(GpuBackend backend) {
+        library.restartOnGpuCrash(
+                backend,
+                reason -> {
+                    if (crashMarker.read().isPresent()
+                            && !BackendProbe.OUT_OF_MEMORY.matcher(reason).find()) {
+                        verdicts.onCrash(backend);
+                        deleteCrashMarker();
+                    }
+                });
+    }
+
+    /** Forgets what the worker with this data folder has held against any backend. */
+    public static void forgetVerdicts(Path data) throws IOException {
+        new CrashMarker(data).delete();
+        FileTrees.delete(data.resolve(VERDICTS));
+    }
+
+    /** Call when a shard has loaded on the GPU, and passed its self-test. */
+    void onGoodLoad() {
+        Optional.ofNullable(active).ifPresent(verdicts::onGoodLoad);
+    }
+
+    /** Returns the backend in use, followed by why no other one is. */
+    List<String> describe() {
+        String backend =
+                isUsable()
+                        ? cardsInUse
+                        : gpuUse.maxLayers() == 0
+                                ? "the CPU, since the GPU is switched off"
+                                : findings.isEmpty()
+                                        ? "the CPU, since the system shows no GPU"
+                                        : "the CPU";
+        return Stream.concat(
+                        Stream.of(
+                                "llama.cpp %s computes on %s"
+                                        .formatted(library.release(), backend)),
+                        findings.stream())
+                .toList();
     }
 
     /** Call before a GPU operation that may crash the process. */
     public void writeCrashMarker() {
-        GpuBackend backend = active;
-        try {
-            if (backend != null) {
-                Files.writeString(crashMarker, backend.name() + "\n");
-            }
-        } catch (IOException e) {
-            LOG.debug("cannot write the GPU crash marker: {}", e.toString());
-        }
+        Optional.ofNullable(active).ifPresent(crashMarker::write);
     }
 
     /** Call once the GPU operation has returned. */
     public void deleteCrashMarker() {
-        try {
-            Files.deleteIfExists(crashMarker);
-        } catch (IOException e) {
-            LOG.warn(
-                    "cannot remove {}, so the next start will count a GPU crash: {}",
-                    crashMarker,
-                    e);
-        }
+        crashMarker.delete();
     }
 
     /** Stops using GPUs after a shard failed on them. */

@@ -12,6 +12,7 @@ import coop.sahkar.worker.engine.session.StageStats;
 import coop.sahkar.worker.stage.ImageEncoder;
 import coop.sahkar.worker.stage.LayerProbe;
 import java.util.Optional;
+import java.util.OptionalDouble;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -56,6 +57,15 @@ final class HostedShard {
     /** Set while it loads, unless its weights cannot be probed. */
     volatile @Nullable LayerProbe probe;
 
+    /** The largest share by which a self-test's results on a GPU have differed. */
+    volatile OptionalDouble differenceFromCpu = OptionalDouble.empty();
+
+    /** The planned and the used memory; empty until it is loaded. */
+    volatile String memoryReport = "";
+
+    /** True if its load was cancelled, which is no failure to report. */
+    private volatile boolean abandoned;
+
     /** Written by fetch threads. */
     volatile long bytesDone;
 
@@ -76,8 +86,22 @@ final class HostedShard {
     /** Publishes the machine's state, the phase last, so that readers see what belongs to it. */
     void update(ShardStateMachine.Snapshot snapshot) {
         memoryBytes = snapshot.memoryBytes();
-        failure = snapshot.failure();
-        phase = snapshot.phase();
+        if (snapshot.phase() == ShardPhase.SERVING) {
+            abandoned = false;
+        }
+        if (!abandoned || snapshot.phase() != ShardPhase.FAILED) {
+            failure = snapshot.failure();
+            phase = snapshot.phase();
+        }
+    }
+
+    /** Ends a load that is under way, since a large shard takes minutes. */
+    void cancelLoad() {
+        abandoned = true;
+    }
+
+    boolean isLoadCancelled() {
+        return abandoned || cancellation.isCancelled();
     }
 
     ShardStatus status() {

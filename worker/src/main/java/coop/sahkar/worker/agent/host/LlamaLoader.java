@@ -1,11 +1,11 @@
 package coop.sahkar.worker.agent.host;
 
-import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.worker.agent.config.Machine;
+import coop.sahkar.worker.agent.config.MemoryUse;
 import coop.sahkar.worker.agent.host.GpuAllocator.Request;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.engine.StageWarmup;
@@ -31,7 +31,6 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -184,17 +183,12 @@ public final class LlamaLoader implements StageLoader {
 
     @Override
     public Fingerprints recompute(
-            Path file,
-            Span span,
-            ModelFootprint footprint,
-            int threads,
-            long seed,
-            ByteString input)
+            Path file, Span span, ModelFootprint footprint, int threads, ProbeRun run)
             throws StageException {
         try (LlamaModel model = LlamaModel.map(library, file)) {
             model.computeOn(pool(true, threads));
             StageOptions options = new StageOptions(threads, 1, 1, 1, StageOptions.KvType.F16);
-            return probe(model, span, footprint, options).run(seed, input, Set.of()).fingerprints();
+            return run.apply(probe(model, span, footprint, options)).fingerprints();
         }
     }
 
@@ -247,24 +241,30 @@ public final class LlamaLoader implements StageLoader {
             String failure;
             gpus.detector().writeCrashMarker();
             try {
-                return load(request, plan, opener);
+                T loaded = load(request, plan, check, opener);
+                gpus.detector().onGoodLoad();
+                return loaded;
             } catch (StageException | StageLostException e) {
                 failure = String.valueOf(e.getMessage());
             } finally {
                 gpus.detector().deleteCrashMarker();
             }
+            if (check.isCancelled()) {
+                throw new StageException(failure);
+            }
             if (!OUT_OF_MEMORY.matcher(failure).find()) {
-                return loadAfterGpuFailure(request, opener, failure);
+                return loadAfterGpuFailure(request, check, opener, failure);
             }
             LOG.warn("The GPU has less free memory than it reported; offloading less");
             long maxBytes =
                     attempt < MAX_GPU_ATTEMPTS ? (long) (RETRY_FRACTION * plan.gpuBytes()) : 0;
             plan = gpus.allocate(request, maxBytes);
         }
-        return load(request, plan, opener);
+        return load(request, plan, check, opener);
     }
 
-    private <T> T loadAfterGpuFailure(Request request, Opener<T> opener, String failure)
+    private <T> T loadAfterGpuFailure(
+            Request request, LoadCheck check, Opener<T> opener, String failure)
             throws StageException {
         GpuPlan onCpu;
         try {
@@ -276,21 +276,30 @@ public final class LlamaLoader implements StageLoader {
             }
             throw new StageException(failure, noRoom);
         }
-        T loaded = load(request, onCpu, opener);
+        T loaded = load(request, onCpu, check, opener);
         gpus.detector().disable(failure);
         return loaded;
     }
 
-    private <T> T load(Request request, GpuPlan allocation, Opener<T> opener)
+    private <T> T load(Request request, GpuPlan allocation, LoadCheck check, Opener<T> opener)
             throws StageException {
         Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> gpus.release(allocation)));
         try {
+            long freeGpuBytes = gpus.freeBytes(allocation);
+            long ownBytes = MemoryUse.read().ownBytes();
             boolean mtp = request.model().hasMtp(request.span());
-            LlamaModel model = LlamaModel.load(library, request.file(), allocation.weights(), mtp);
+            LlamaModel model =
+                    LlamaModel.load(
+                            library, request.file(), allocation.weights(), mtp, check::isCancelled);
             undo.push(model::close);
             model.computeOn(poolFor(request, allocation.weights()));
             T opened = opener.open(model, allocation);
             undo.clear();
+            check.onLoaded(
+                    HardwareReport.memory(
+                            allocation,
+                            freeGpuBytes - gpus.freeBytes(allocation),
+                            MemoryUse.read().ownBytes() - ownBytes));
             return opened;
         } finally {
             undo.forEach(Runnable::run);

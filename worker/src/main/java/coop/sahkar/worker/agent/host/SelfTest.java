@@ -18,11 +18,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalDouble;
 import java.util.SequencedMap;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.UnaryOperator;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -126,12 +128,12 @@ public final class SelfTest {
     Optional<String> afterLoad(HostedShard shard, LayerProbe probe) {
         try {
             long startMillis = time.monotonicMillis();
-            Fingerprints first = probe(probe);
+            Fingerprints first = probe(probe.usesGpu() ? probe.withPrompt() : probe);
             long tookMillis = time.monotonicMillis() - startMillis;
             Fingerprints baseline = probe.usesGpu() ? first : cpuBaseline(shard, first);
             Optional<String> finding =
                     probe.usesGpu()
-                            ? compareWithCpu(shard, probe, first, MAX_SAMPLES)
+                            ? compareWithCpu(shard, probe, first, true)
                             : compareWithBaseline(shard, first, baseline);
             if (finding.isEmpty()) {
                 lastTests.put(
@@ -210,9 +212,10 @@ public final class SelfTest {
         Optional<String> finding = Optional.empty();
         try {
             prober.awaitIdle(shard.cancellation);
+            LayerProbe repeated = repeatsPrompt(probe) ? probe.withPrompt() : probe;
             // A single flipped bit does not recur, and is no reason to move layers for an hour.
-            if (compareWithBaseline(shard, probe(probe), last.baseline()).isPresent()) {
-                finding = compareWithBaseline(shard, probe(probe), last.baseline());
+            if (compareWithBaseline(shard, probe(repeated), last.baseline()).isPresent()) {
+                finding = compareWithBaseline(shard, probe(repeated), last.baseline());
             }
         } catch (StageException
                 | StageLostException
@@ -229,7 +232,7 @@ public final class SelfTest {
                         Math.min(last.tookMillis(), time.monotonicMillis() - startMillis),
                         samples ? startMillis : last.sampledAtMillis()));
         if (samples && finding.isEmpty()) {
-            finding = compareWithCpu(shard, probe, last.baseline(), 1);
+            finding = compareWithCpu(shard, probe, last.baseline(), false);
         }
         finding.ifPresent(found -> {
             failure = found;
@@ -238,6 +241,11 @@ public final class SelfTest {
             }
         });
         return finding;
+    }
+
+    /** Beside a serving shard, the GPU has no room for a second buffer of uploaded experts. */
+    private static boolean repeatsPrompt(LayerProbe probe) {
+        return probe.usesGpu() && !probe.uploadsWeights();
     }
 
     private Fingerprints probe(LayerProbe probe) throws StageException {
@@ -251,12 +259,16 @@ public final class SelfTest {
     }
 
     private Optional<String> compareWithCpu(
-            HostedShard shard, LayerProbe probe, Fingerprints all, int count) {
-        List<Span> units = sample(shard, all, count);
+            HostedShard shard, LayerProbe probe, Fingerprints all, boolean afterLoad) {
+        List<Span> units = sample(shard, all, afterLoad ? MAX_SAMPLES : 1);
+        UnaryOperator<LayerProbe> shape =
+                afterLoad || repeatsPrompt(probe)
+                        ? LayerProbe::withPrompt
+                        : UnaryOperator.identity();
         try {
             LayerProbe.Trace trace =
                     prober.trace(
-                            probe,
+                            shape.apply(probe),
                             SEED,
                             units.stream().map(Span::first).collect(Collectors.toSet()));
             for (Span unit : units) {
@@ -264,13 +276,18 @@ public final class SelfTest {
                         new DesiredShard(new ShardKey(shard.key().modelId(), unit), 0, List.of());
                 Fingerprints onCpu =
                         prober.recompute(
-                                layers, SEED, trace.input(unit.first()), shard.cancellation);
+                                layers,
+                                cpu ->
+                                        shape.apply(cpu)
+                                                .run(SEED, trace.input(unit.first()), Set.of()),
+                                shard.cancellation);
+                Fingerprints.Difference difference =
+                        trace.fingerprints().of(unit, shard.key().span()).compare(onCpu);
+                shard.differenceFromCpu =
+                        OptionalDouble.of(
+                                Math.max(shard.differenceFromCpu.orElse(0), difference.share()));
                 Optional<String> finding =
-                        finding(
-                                layers.key(),
-                                trace.fingerprints().of(unit, shard.key().span()).compare(onCpu),
-                                Fingerprints.LIMIT,
-                                "the CPU");
+                        finding(layers.key(), difference, Fingerprints.LIMIT, "the CPU");
                 if (finding.isPresent()) {
                     return finding;
                 }

@@ -26,6 +26,7 @@ import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.HeapBudget;
+import coop.sahkar.worker.stage.LayerProbe;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageShape;
@@ -233,6 +234,10 @@ public final class ShardHost implements AutoCloseable {
         return snapshot.stream().map(HostedShard::status).toList();
     }
 
+    List<HostedShard> hosted() {
+        return snapshot;
+    }
+
     private void post(Runnable change) {
         if (!executor.isShutdown()) {
             executor.execute(() -> {
@@ -368,6 +373,10 @@ public final class ShardHost implements AutoCloseable {
 
     private void publish() {
         machine.shards().forEach(state -> resources(state.shard()).update(state));
+        hosted.values().stream()
+                .filter(shard -> shard.phase == ShardPhase.LOADING)
+                .filter(shard -> leaving || !assignedKeys().contains(shard.key()))
+                .forEach(HostedShard::cancelLoad);
         drafts.reconcile(machine.desired(), hosted.values());
         prefetcher.reconcile(
                 assignedKeys(),
@@ -478,6 +487,25 @@ public final class ShardHost implements AutoCloseable {
         engine.launch();
     }
 
+    private StageLoader.LoadCheck loadCheck(HostedShard shard) {
+        return new StageLoader.LoadCheck() {
+            @Override
+            public Optional<String> run(LayerProbe probe) {
+                return selfTest.afterLoad(shard, probe);
+            }
+
+            @Override
+            public boolean isCancelled() {
+                return shard.isLoadCancelled();
+            }
+
+            @Override
+            public void onLoaded(String memory) {
+                shard.memoryReport = memory;
+            }
+        };
+    }
+
     private void loadEncoder(HostedShard shard, ShardFetcher.Fetched fetched) {
         ModelFootprint footprint = fetched.footprint();
         StageOptions capacity = options.stageOptions(footprint, shard.spec.kvCells(), KvMode.F16);
@@ -490,7 +518,7 @@ public final class ShardHost implements AutoCloseable {
                                                 fetched.stored().path(),
                                                 footprint,
                                                 capacity,
-                                                probe -> selfTest.afterLoad(shard, probe)),
+                                                loadCheck(shard)),
                         this::isGenerating,
                         (state, reason) -> onEngineStateChanged(shard, state, reason),
                         time);
@@ -513,7 +541,7 @@ public final class ShardHost implements AutoCloseable {
                                 shard.key().span(),
                                 fetched.footprint(),
                                 stageOptions,
-                                probe -> selfTest.afterLoad(shard, probe));
+                                loadCheck(shard));
         StoredFile projector = fetched.projector();
         try {
             if (projector != null) {

@@ -98,8 +98,7 @@ final class ShardProber {
     }
 
     /** Obtains some layers, and computes them on the CPU. */
-    Fingerprints recompute(
-            DesiredShard layers, long seed, ByteString input, Cancellation cancellation)
+    Fingerprints recompute(DesiredShard layers, StageLoader.ProbeRun run, Cancellation cancellation)
             throws StageException, InterruptedException {
         Span span = layers.key().span();
         try {
@@ -112,8 +111,7 @@ final class ShardProber {
             try (StoredFile file =
                     fetcher.fetchForCheck(manifest, span, layers.sources(), cancellation)) {
                 return inTurn(() ->
-                        loader.recompute(
-                                file.path(), span, footprint, options.threads(), seed, input));
+                        loader.recompute(file.path(), span, footprint, options.threads(), run));
             }
         } catch (StoreException | GgufException e) {
             throw new StageException(String.valueOf(e.getMessage()), e);

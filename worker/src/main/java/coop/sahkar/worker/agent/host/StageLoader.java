@@ -1,6 +1,5 @@
 package coop.sahkar.worker.agent.host;
 
-import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -52,21 +51,30 @@ public interface StageLoader {
         return load(file, span, footprint, options);
     }
 
-    /** Tests weights once they are loaded, before their KV cache takes its memory. */
+    /** Follows a load, and tests the weights before their KV cache takes its memory. */
     @FunctionalInterface
     interface LoadCheck {
         /** Returns what they compute wrongly; empty if nothing. */
         Optional<String> run(LayerProbe probe);
+
+        /** Polled during the load, which then fails. */
+        default boolean isCancelled() {
+            return false;
+        }
+
+        /** Receives the planned and the used memory, as text for the {@link HardwareReport}. */
+        default void onLoaded(String memory) {}
+    }
+
+    /** What to compute with a probe. */
+    @FunctionalInterface
+    interface ProbeRun {
+        LayerProbe.Trace apply(LayerProbe probe) throws StageException;
     }
 
     /** Runs a probe on the CPU, with a file that is mapped only for that. */
     default Fingerprints recompute(
-            Path file,
-            Span span,
-            ModelFootprint footprint,
-            int threads,
-            long seed,
-            ByteString input)
+            Path file, Span span, ModelFootprint footprint, int threads, ProbeRun run)
             throws StageException {
         throw new StageException("this worker cannot compute probes");
     }

@@ -79,7 +79,7 @@ class BackendVerdictsTest {
         assertThat(check("cuda")).isEqualTo("usable");
 
         verdicts().onCrash(backend("cuda"));
-        assertThat(check("cuda")).contains("crashed with it 2 times");
+        assertThat(check("cuda")).contains("crashed the worker repeatedly");
         assertThat(probes).isEqualTo(2);
     }
 
@@ -101,5 +101,25 @@ class BackendVerdictsTest {
             int exitCode, String output, Outcome outcome, String reason) {
         assertThat(BackendProbe.interpret(exitCode, output.replace(';', '\n')))
                 .isEqualTo(new Result(outcome, reason));
+    }
+
+    @Test
+    void aGoodLoadClearsTheCountAndFiveUnexplainedEndsBanNothing() {
+        verdicts().onCrash(backend("cuda"));
+        verdicts().onGoodLoad(backend("cuda"));
+        for (int end = 0; end < 5; end++) {
+            verdicts().onUnexplainedEnd(backend("cuda"));
+            assertThat(check("cuda")).isEqualTo("usable");
+        }
+        verdicts().onUnexplainedEnd(backend("cuda"));
+        assertThat(check("cuda")).contains("without being told to stop");
+    }
+
+    @Test
+    void anEarlierReleasesBanForTwoStopsLapses() throws IOException {
+        Files.writeString(
+                Files.createDirectory(folder.resolve("verdicts")).resolve("cuda"),
+                "0@0 535\n2\nthis worker has crashed with it 2 times\n");
+        assertThat(check("cuda")).isEqualTo("usable");
     }
 }

@@ -1,0 +1,78 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.worker.llama.GpuBackend;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A file that names the GPU backend and the process while they load a shard. One that is left at
+ * the next start shows that the process ended there.
+ */
+public final class CrashMarker {
+    private static final Logger LOG = LoggerFactory.getLogger(CrashMarker.class);
+
+    private final Path file;
+
+    /** Creates the marker of the worker with this data folder. */
+    public CrashMarker(Path data) {
+        file = data.resolve("card-on-trial");
+    }
+
+    /**
+     * What an earlier process has left.
+     *
+     * @param crashed whether its JVM has written a report of a native crash
+     */
+    record Left(String backend, boolean crashed) {}
+
+    Optional<Left> read() {
+        try {
+            List<String> lines = Files.readAllLines(file);
+            long writtenAt = file.toFile().lastModified();
+            return lines.stream()
+                    .findFirst()
+                    .map(backend ->
+                            new Left(
+                                    backend,
+                                    lines.stream()
+                                            .skip(1)
+                                            .anyMatch(report ->
+                                                    new File(report).lastModified() >= writtenAt)));
+        } catch (IOException _) {
+            return Optional.empty();
+        }
+    }
+
+    void write(GpuBackend backend) {
+        // The two places where the JVM would write its report.
+        String report = "hs_err_pid%d.log".formatted(ProcessHandle.current().pid());
+        try {
+            Files.write(
+                    file,
+                    List.of(
+                            backend.name(),
+                            new File(report).getAbsolutePath(),
+                            new File(System.getProperty("java.io.tmpdir"), report).getPath()));
+        } catch (IOException e) {
+            LOG.debug("cannot write the GPU crash marker: {}", e.toString());
+        }
+    }
+
+    /** Call once the load has returned, or the worker is told to stop. */
+    public void delete() {
+        try {
+            Files.deleteIfExists(file);
+        } catch (IOException e) {
+            LOG.warn(
+                    "cannot remove {}, so the next start tests the GPU again: {}",
+                    file,
+                    e.toString());
+        }
+    }
+}
