@@ -10,17 +10,24 @@ rem Older Javas refuse this option.
 "%java%" -XX:-UseCompactObjectHeaders -version >nul 2>&1
 if errorlevel 1 goto without_java
 
-set "memory=-Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32"
-if "%~1"=="worker" set "memory=-Xms32m -Xmx2g -Dsahkar.heap.soft=96 -XX:MetaspaceSize=96m -XX:SweeperThreshold=80 -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier4InvocationThreshold=50000 -XX:Tier4MinInvocationThreshold=6000 -XX:Tier4CompileThreshold=150000 -XX:Tier4BackEdgeThreshold=400000"
+rem A command that starts others reads these three variables (SahkarHome).
+set "JVM_OPTIONS_OTHER=-Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32"
+set "JVM_OPTIONS_WORKER=-Xms32m -Xmx2g -Dsahkar.heap.soft=96 -XX:MetaspaceSize=96m -XX:SweeperThreshold=80 -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier4InvocationThreshold=50000 -XX:Tier4MinInvocationThreshold=6000 -XX:Tier4CompileThreshold=150000 -XX:Tier4BackEdgeThreshold=400000"
 rem Direct links share one port between several sockets.
-if "%~1"=="worker" set "memory=%memory% -Dsun.net.useExclusiveBind=false"
+set "JVM_OPTIONS_WORKER=%JVM_OPTIONS_WORKER% -Dsun.net.useExclusiveBind=false"
+set "JVM_OPTIONS_OWN=%JVM_OPTIONS_OTHER%"
+if "%~1"=="worker" set "JVM_OPTIONS_OWN=%JVM_OPTIONS_WORKER%"
+rem An RTX 50 would round some activations to four bits, and OpenMP's threads would spin for 200 ms after each batch.
+if not defined GGML_CUDA_MMQ_PREC set "GGML_CUDA_MMQ_PREC=q8"
+if not defined KMP_BLOCKTIME set "KMP_BLOCKTIME=1"
 rem Java loads DLLs only from paths in the ANSI code page, and the user's temporary folder may not be one.
 set "libraries="
-if exist "%home%\archives" set libraries="-Djna.tmpdir=%home%\tmp"
+if not exist "%home%\tmp" mkdir "%home%\tmp" 2>nul
+if exist "%home%\tmp" set libraries="-Djna.tmpdir=%home%\tmp" "-Dio.netty.native.workdir=%home%\tmp" "-Dorg.apache.ratis.thirdparty.io.netty.native.workdir=%home%\tmp"
 set "CLASSPATH=%home%\lib\*"
-"%java%" -XX:+UseSerialGC %memory% %libraries% -Dstdout.encoding=UTF-8 -Dstderr.encoding=UTF-8 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.Sahkar %*
+"%java%" -XX:+UseSerialGC %JVM_OPTIONS_OWN% %libraries% -Dstdout.encoding=UTF-8 -Dstderr.encoding=UTF-8 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.Sahkar %*
 exit /b %errorlevel%
 
 :without_java
-echo sahkar: it needs Java 25 or newer. Install Eclipse Temurin 25, or set JAVA_HOME to its folder. 1>&2
+echo sahkar: it needs Java 25 or newer. Run 'winget install EclipseAdoptium.Temurin.25.JDK' and open a new terminal, or set JAVA_HOME. 1>&2
 exit /b 2

@@ -1,21 +1,27 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.base.LlamaArchive;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.e2e.StandInGpu.Backend;
 import coop.sahkar.deploy.e2e.StandInGpu.Fault;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.agent.host.HardwareReport;
 import coop.sahkar.worker.llama.BundledRelease;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -104,6 +110,142 @@ class GpuFallbackIT {
     }
 
     @Test
+    void aBackendThatIsWrongOnlyInPromptsServesNoRequestUntilItIsFixedAndTriedAgain()
+            throws Exception {
+        Path cuda = install(Backend.CUDA, Fault.WRONG_IN_PROMPTS);
+        install(Backend.VULKAN, Fault.FP4_ROUNDING);
+        try (TestPool pool = TestPool.start(scratch)) {
+            Node worker = startWorker(pool);
+            pool.publish(Distribution.bundledModel(), 1);
+            assertThat(pool.client().complete(Questions.steady(pool.model())).text())
+                    .isEqualTo(Questions.steadyText(scratch));
+            assertThat(worker.output().substring(0, worker.output().indexOf("Serving ")))
+                    .containsSubsequence(
+                            "libggml-cuda.so is not used: a self-test",
+                            "'sahkar llama --retry'",
+                            "(Vulkan0): lending")
+                    .doesNotContain("vulkan.so is not used");
+            await().until(() ->
+                    HardwareReport.read(scratch.resolve("gpu/worker"))
+                            .toString()
+                            .contains("speed of these layers"));
+            String doctor = asDonor("doctor", "-c", "127.0.0.1:" + FreePort.pick());
+            System.out.println(doctor);
+            assertThat(doctor.substring(doctor.indexOf("Hardware report")))
+                    .containsSubsequence(
+                            "computes on Stand-in GPU (Vulkan0)",
+                            "cuda.so is not used",
+                            "memory: GPU",
+                            "% from the CPU; the limit is 20 %",
+                            "prefill")
+                    .doesNotContain(scratch.toString(), "127.0.0.1");
+            worker.kill();
+
+            FileTime modified = Files.getLastModifiedTime(cuda);
+            Files.setLastModifiedTime(install(Backend.CUDA, Fault.FP4_ROUNDING), modified);
+            assertThat(startAndKill(pool)).contains("cuda.so is not used");
+            assertThat(asDonor("llama", "--retry")).contains("tries every backend again");
+            worker = startWorker(pool);
+            worker.awaitOutput("Serving ");
+            assertThat(worker.output()).contains("(CUDA0): lending").doesNotContain("is not used");
+        }
+    }
+
+    private String asDonor(String... arguments) throws Exception {
+        ProcessBuilder command =
+                new ProcessBuilder(Distribution.folder().resolve("bin/sahkar").toString());
+        command.command().addAll(List.of(arguments));
+        command.command().add("--data=" + scratch.resolve("gpu"));
+        try (Node node = Node.start(command, arguments[0], scratch)) {
+            var _ = TestInternet.awaitExit(node);
+            return node.output();
+        }
+    }
+
+    @Test
+    void fiveStopsCancelTheirLoadsAndBanNothing() throws Exception {
+        install(Backend.CUDA, Fault.FP4_ROUNDING);
+        Path tensors = scratch.resolve("slow");
+        try (TestPool pool = TestPool.start(scratch)) {
+            Node worker = startWorker(pool);
+            pool.publish(Distribution.bundledModel(), 1);
+            worker.kill();
+            for (String signals : List.of("INT", "INT INT", "TERM", "HUP", "TERM")) {
+                Files.write(tensors, new byte[0]);
+                worker = startWorker(pool);
+                await("the load").until(() -> Files.size(tensors) > 0);
+                for (String signal : signals.split(" ", -1)) {
+                    worker.signal(signal);
+                }
+                assertThat(TestInternet.awaitExit(worker)).isZero();
+                assertThat(Files.size(tensors)).as("of more than 50 tensors").isLessThan(50);
+                assertThat(worker.output())
+                        .doesNotContain(
+                                "Testing the",
+                                "is not used",
+                                "GPU disabled",
+                                "Failed",
+                                "still computing");
+            }
+            Files.delete(tensors);
+            worker = startWorker(pool);
+            worker.awaitOutput("Serving ");
+            assertThat(worker.output())
+                    .contains("offloading 6 layers")
+                    .doesNotContain("Testing the", "is not used");
+        }
+    }
+
+    @Test
+    void theFirstHomeOffersAndInstallsCudaAndSaysWhatItLosesWithout() throws Exception {
+        install(Backend.CUDA, Fault.FP4_ROUNDING);
+        install(Backend.VULKAN, Fault.NONE);
+        ProcessBuilder command = onGamingPc();
+        String home =
+                "exec '%s' home --memory 200M --port %d --local-port %d --data '%s' '%s'"
+                        .formatted(
+                                scratch.resolve("home/bin/sahkar"),
+                                FreePort.pick(),
+                                FreePort.pick(),
+                                scratch.resolve("data"),
+                                Distribution.bundledModel());
+        try (Node worker =
+                Node.start(
+                        command.command(
+                                scratch.resolve("home/bin/sahkar").toString(),
+                                "worker",
+                                "-c",
+                                "127.0.0.1:" + FreePort.pick(),
+                                "--data=" + scratch.resolve("other")),
+                        "worker",
+                        scratch)) {
+            PublicPool.awaitOutput(worker, "more slowly than GeForce RTX 2070 could");
+        }
+        Path keyboard = scratch.resolve("keyboard");
+        try (Node terminal =
+                Node.start(
+                        command.command(
+                                "sh",
+                                "-c",
+                                "mkfifo \"$1\"; exec script -qec \"$0\" /dev/null <>\"$1\"",
+                                home,
+                                keyboard.toString()),
+                        "home",
+                        scratch)) {
+            PublicPool.awaitOutput(terminal, "[Y/n]");
+            Files.writeString(keyboard, "\n", StandardOpenOption.APPEND);
+            PublicPool.awaitOutput(terminal, "Chat at");
+            Files.writeString(keyboard, "\003", StandardOpenOption.APPEND);
+            var _ = TestInternet.awaitExit(terminal);
+            assertThat(terminal.output())
+                    .containsPattern("with CUDA 12 for GeForce RTX 2070 \\([\\d.]+ MiB\\)")
+                    .containsSubsequence(
+                            "for CUDA 12 is installed", "(CUDA0): lending", "offloading 6 layers")
+                    .doesNotContain("more slowly", "is not used");
+        }
+    }
+
+    @Test
     void aWorkerWithoutAGpuStartsNoProbe() throws Exception {
         try (TestPool pool = TestPool.start(scratch)) {
             // The bundled Vulkan backend loads, and finds no driver.
@@ -124,8 +266,29 @@ class GpuFallbackIT {
     void sahkarLlamaTestsEachBackend() throws Exception {
         install(Backend.CUDA, Fault.ABORT_IN_GRAPH);
         install(Backend.VULKAN, Fault.NONE);
-        Path home = scratch.resolve("home");
-        Files.createDirectories(home.resolve("lib"));
+        ProcessBuilder command =
+                onGamingPc().command(scratch.resolve("home/bin/sahkar").toString(), "llama");
+        assertThat(LlamaVision.run(command.redirectErrorStream(true), scratch.resolve("log")))
+                .contains("for CUDA 12 is installed", "Workers can use Stand-in GPU (Vulkan0)")
+                .containsPattern(CUDA_CRASHED);
+    }
+
+    /**
+     * Returns the environment of a PC with an NVIDIA card, whose distribution is in the folder
+     * {@code home}.
+     */
+    private ProcessBuilder onGamingPc() throws Exception {
+        Path home = Files.createDirectory(scratch.resolve("home"));
+        var _ =
+                LlamaVision.run(
+                        new ProcessBuilder(
+                                        "sh",
+                                        "-c",
+                                        "cp -r \"$0/bin\" . && cp -rs \"$0/lib\" .",
+                                        Distribution.folder().toString())
+                                .directory(home.toFile()),
+                        scratch.resolve("log"));
+        Files.delete(home.resolve(LlamaArchive.LIST));
         Files.write(
                 home.resolve(LlamaArchive.LIST),
                 List.of(
@@ -135,21 +298,22 @@ class GpuFallbackIT {
                                 "libllama.so.1 libggml.so.1 libggml-base.so.1 libggml-cpu.so"),
                         downloaded(home, "cuda12", "")));
         Path programs = Files.createDirectory(scratch.resolve("bin"));
-        writeProgram(programs.resolve("nvidia-smi"), "580.65.06, 7.5");
+        writeProgram(programs.resolve("nvidia-smi"), "580.65.06, 7.5, GeForce RTX 2070");
         writeProgram(programs.resolve("getconf"), "glibc 2.39");
-        ProcessBuilder command =
-                new ProcessBuilder(
-                        Distribution.folder().resolve("bin/sahkar").toString(),
-                        "llama",
-                        "--mirror",
-                        scratch.toUri().toString());
+        ProcessBuilder command = new ProcessBuilder();
         command.environment().put("PATH", programs + ":" + System.getenv("PATH"));
-        command.environment().put("SAHKAR_JAVA_OPTS", "-Dsahkar.home=" + home);
-        command.environment().put(GPU_VARIABLE, "0");
-
-        assertThat(LlamaVision.run(command.redirectErrorStream(true), scratch.resolve("log")))
-                .contains("for CUDA 12 is installed", "Workers can use Stand-in GPU (Vulkan0)")
-                .containsPattern(CUDA_CRASHED);
+        command.environment()
+                .putAll(
+                        Map.of(
+                                GPU_VARIABLE,
+                                "0",
+                                LlamaArchive.MIRROR_VARIABLE,
+                                scratch.toUri().toString(),
+                                "HOME",
+                                scratch.toString(),
+                                "SAHKAR_TIMEOUT_FACTOR",
+                                "" + TestDefaults.TIMEOUT_FACTOR));
+        return command;
     }
 
     private static void writeProgram(Path file, String output) throws IOException {
@@ -194,7 +358,10 @@ class GpuFallbackIT {
         Files.deleteIfExists(scratch.resolve("gpu.log")); // so that the output is this start's
         Node worker =
                 pool.startWorkerIn(
-                        command -> withEnvironment(GPU_VARIABLE + "=0", command),
+                        command ->
+                                withEnvironment(
+                                        "STAND_IN_SLOW=" + scratch.resolve("slow"),
+                                        withEnvironment(GPU_VARIABLE + "=0", command)),
                         "gpu",
                         "--llama",
                         release().toString());

@@ -214,8 +214,10 @@ class InstallerIT {
         String install =
                 line.replace("{token}", joinToken()) + " --no-start --memory 1G --threads 1";
         start("donor", install).finish(0);
-        Shell worker = start("donor", "exec sahkar worker --auto-upgrade yes");
+        Shell worker = start("donor", "exec sahkar worker --auto-upgrade yes --memory 2G");
         try {
+            await().until(worker::output, text -> text.contains("lends 2.0 GiB"));
+            asDonor(0, "limits --memory 300M");
             String launcher = Files.readString(founderLauncher);
             upgradePool("1.1.0", launcher.replace("set -eu", "[ \"$1\" != worker ] || exit 1"));
             await().until(worker::output, text -> text.contains("1.1.0 did not start here"));
@@ -226,6 +228,7 @@ class InstallerIT {
 
             upgradePool("1.2.0", launcher);
             await().until(worker::output, text -> text.contains("Upgraded to Sahkar 1.2.0"));
+            assertThat(worker.output()).containsOnlyOnce("lends 2.0 GiB").contains("lends 300");
             await().until(
                             () -> asFounder("status --json -c " + address).replaceAll("\\s", ""),
                             status -> status.matches(".*\"software\":\"1.2.0\",\"library\".*"));

@@ -78,7 +78,7 @@ class WindowsIT {
             PublicPool pool =
                     new PublicPool(
                             server,
-                            copyDistribution(Path.of(ARCHIVES)),
+                            unpackDistribution(scratch.resolve("distribution")),
                             TestInternet.FIRST_PUBLIC_ADDRESS,
                             "http://127.0.0.1:" + MIRROR_PORT);
             Node neighbour =
@@ -98,17 +98,89 @@ class WindowsIT {
         }
     }
 
+    @Test
+    void aWindowsPcFoundsAPoolThatSurvivesBeingKilled() throws Exception {
+        Machine linux = internet.addNeighbour(pc, "linux");
+        try (WholeModel whole = new WholeModel(Distribution.bundledModel(), scratch)) {
+            pc.start(
+                    Path.of(System.getProperty("java.home"), "bin/jwebserver"),
+                    "-p",
+                    MIRROR_PORT,
+                    "-d",
+                    ARCHIVES);
+            unpackDistribution(wine.resolve("files/My Sahkar"));
+            Files.copy(
+                    Distribution.bundledModel(),
+                    wine.resolve("files/R&D tiny.gguf"),
+                    StandardCopyOption.REPLACE_EXISTING);
+            pc.run(wine.resolve("windows"), "--reset");
+            refuseToDownloadUnderSmartAppControl();
+
+            Node home = asFounder("home " + LIMITS + " \"R&D tiny.gguf\"");
+            PublicPool.awaitOutput(home, "In another terminal");
+            Node donor =
+                    linux.start(
+                            PublicPool.JAVA_HOME,
+                            "SAHKAR_TIMEOUT_FACTOR=" + TestDefaults.TIMEOUT_FACTOR,
+                            "sh",
+                            "-c",
+                            PublicPool.find("SAHKAR_JOIN=.*", home.output()) + " " + LIMITS);
+            PublicPool.awaitOutput(home, "Chat at");
+            PublicPool.awaitOutput(donor, "Attached");
+            finish(asFounder("models rm r-d-tiny"));
+            finish(asFounder("publish --name split --min-stages 2 \"R&D tiny.gguf\""));
+            String chat =
+                    "chat -v --temperature 0 --max-tokens %d \"%s\""
+                            .formatted(TOKENS, Questions.STEADY);
+            String expected = whole.generate(Questions.STEADY, TOKENS).strip();
+            assertThat(finish(asFounder(chat))).contains(expected);
+            assertThat(List.of(home, donor))
+                    .allSatisfy(node -> assertThat(node.output()).contains("Serving split"));
+
+            cmd("taskkill /f /im java.exe");
+            var _ = TestInternet.awaitExit(home);
+            home = asFounder("home");
+            PublicPool.awaitOutput(home, "Serving split");
+            assertThat(finish(asFounder(chat))).contains(expected);
+            assertThat(home.output()).contains("lends 60").doesNotContain("recovery code");
+            PublicPool.awaitOutput(
+                    asFounder("doctor"), "GGML_CUDA_MMQ_PREC=q8\r\n  KMP_BLOCKTIME=1");
+        } finally {
+            System.out.println(internet.transcript());
+        }
+    }
+
+    private void refuseToDownloadUnderSmartAppControl() throws IOException {
+        String policy =
+                "reg add HKLM\\SYSTEM\\CurrentControlSet\\Control\\CI\\Policy /v VerifiedAndReputablePolicyState /t REG_DWORD /f /d ";
+        cmd(policy + 1);
+        Node refused = asFounder("llama");
+        assertThat(TestInternet.awaitExit(refused)).isOne();
+        assertThat(refused.output())
+                .contains("Smart App Control", "WSL")
+                .doesNotContain("Downloading");
+        cmd(policy + 0);
+    }
+
+    private Node asFounder(String arguments) throws IOException {
+        return start(
+                "set SAHKAR_FETCH_LLAMA=http://127.0.0.1:%d\r\nset SAHKAR_TIMEOUT_FACTOR=%s\r\ncall \"My Sahkar\\bin\\sahkar\" %s"
+                        .formatted(MIRROR_PORT, TestDefaults.TIMEOUT_FACTOR, arguments));
+    }
+
     /**
      * Like a build on Linux, it has no llama.cpp for Windows. Its list pins the archives of the
      * test.
      */
-    private Path copyDistribution(Path archives) throws IOException {
-        Path copy = Files.createDirectory(scratch.resolve("distribution"));
+    private Path unpackDistribution(Path copy) throws IOException {
+        Path archives = Path.of(ARCHIVES);
+        FileTrees.delete(copy);
+        Files.createDirectories(copy);
         server.run(
-                "cp",
-                "-a",
-                Distribution.folder().resolve("bin"),
-                Distribution.folder().resolve("lib"),
+                "sh",
+                "-c",
+                "tar -xzf \"$(ls -t \"$0\"-*.tar.gz | head -n 1)\" --strip-components 1 -C \"$1\"",
+                Distribution.folder(),
                 copy);
         FileTrees.delete(copy.resolve("lib/llama/windows-x64"));
         List<String> lines = new ArrayList<>();

@@ -29,6 +29,9 @@ public final class Controls {
     /** Prefixes the value that a limit last had in the settings file or the environment. */
     private static final String CONFIGURED = "configured.";
 
+    /** Prefixes the limits with which a command last started. */
+    private static final String ARGUMENTS = "arguments.";
+
     private final SortedMap<String, String> values;
 
     private Controls(Map<String, String> values) {
@@ -113,6 +116,24 @@ public final class Controls {
         boolean applies =
                 text.isEmpty() ? text(limit).equals(before) : !text.strip().equals(before);
         return (applies ? with(limit, text) : this).with(CONFIGURED + limit.key(), text.strip());
+    }
+
+    /**
+     * Applies the limits with which a command starts, if they differ from those of its last start.
+     * If an older release has not recorded those, it applies the limits that are not set.
+     */
+    public Controls withArguments(String command, Map<Limit, String> arguments) {
+        String before = values.get(ARGUMENTS + command);
+        StringBuilder now = new StringBuilder("|");
+        Controls next = this;
+        for (Map.Entry<Limit, String> argument : arguments.entrySet()) {
+            String text = argument.getKey().key() + "=" + argument.getValue().strip() + "|";
+            if (before == null ? !isSet(argument.getKey()) : !before.contains("|" + text)) {
+                next = next.with(argument.getKey(), argument.getValue());
+            }
+            now.append(text);
+        }
+        return next.with(ARGUMENTS + command, now.toString());
     }
 
     /** The end of the donor's pause; in the past if there is none. */

@@ -97,15 +97,10 @@ public record WorkerFolder(Path path) {
     public Optional<WorkerState> awaitApplied(Controls controls) throws InterruptedException {
         long deadline = System.nanoTime() + RESPONSE_TIMEOUT.toNanos();
         while (workerPid().isPresent()) {
-            try {
-                Optional<WorkerState> state =
-                        WorkerState.read(path)
-                                .filter(one -> one.appliedPause().equals(controls.pausedUntil()));
-                if (state.isPresent()) {
-                    return state;
-                }
-            } catch (IOException e) {
-                throw failure("read", e);
+            Optional<WorkerState> state =
+                    state().filter(one -> one.appliedPause().equals(controls.pausedUntil()));
+            if (state.isPresent()) {
+                return state;
             }
             if (System.nanoTime() - deadline > 0) {
                 throw new CommandFailure(
@@ -115,5 +110,36 @@ public record WorkerFolder(Path path) {
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
         return Optional.empty();
+    }
+
+    /**
+     * Waits until a worker that is starting has reached its pool, or is paused. A long test of its
+     * GPU outlasts the wait.
+     *
+     * @throws CommandFailure with the worker's own message, if it cannot connect
+     */
+    public void awaitAttached() throws InterruptedException {
+        long deadline = System.nanoTime() + RESPONSE_TIMEOUT.toNanos();
+        while (System.nanoTime() - deadline < 0
+                && state().filter(one -> one.attached() || !one.pauseReason().isEmpty())
+                        .isEmpty()) {
+            Optional<String> problem =
+                    state().map(one -> one.problems().get(Problems.Kind.CONNECTION));
+            if (problem.isPresent()) {
+                throw new CommandFailure(
+                        ExitCode.UNREACHABLE,
+                        "The service is installed, but does not reach the pool. %s."
+                                .formatted(problem.get()));
+            }
+            TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+        }
+    }
+
+    private Optional<WorkerState> state() {
+        try {
+            return WorkerState.read(path);
+        } catch (IOException e) {
+            throw failure("read", e);
+        }
     }
 }

@@ -7,6 +7,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.LocalDate;
+import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -116,5 +118,22 @@ class ControlsTest {
 
         assertThat(controls.number(Limit.MEMORY)).hasValue(4L << 30);
         assertThat(controls.describe(Limit.HOURS)).isEqualTo("daily 22:00-07:00");
+    }
+
+    @Test
+    void aRepeatedCommandLineKeepsTheDonorsLastWord() {
+        Map<Limit, String> arguments = Map.of(Limit.MEMORY, "2G");
+        Controls started = Controls.NONE.withArguments("worker", arguments);
+        assertThat(started.text(Limit.MEMORY)).isEqualTo("2G");
+        for (Controls earlier : List.of(started, Controls.NONE)) {
+            Controls restarted =
+                    earlier.with(Limit.MEMORY, "300M").withArguments("worker", arguments);
+            assertThat(restarted.text(Limit.MEMORY)).isEqualTo("300M");
+            assertThat(
+                            restarted
+                                    .withArguments("worker", Map.of(Limit.MEMORY, "1G"))
+                                    .text(Limit.MEMORY))
+                    .isEqualTo("1G");
+        }
     }
 }

@@ -1,6 +1,7 @@
 package coop.sahkar.donor;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.base.Release;
 import coop.sahkar.donor.AutoUpgrade.Health;
@@ -22,6 +23,7 @@ import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalDouble;
@@ -778,5 +780,14 @@ class SupervisorTest {
         after(Duration.ofHours(12));
         assertThat(worker.writes.cacheBytesLeft()).isEqualTo(5L << 30);
         assertThat(problems.current()).isEmpty();
+    }
+
+    @Test
+    void aServicesInstallationLearnsWhetherTheWorkerReachesItsPool() throws Exception {
+        new WorkerFolder(folder).awaitAttached();
+        new WorkerState("", Instant.EPOCH, Map.of(Problems.Kind.CONNECTION, "No route"), "", false)
+                .write(folder);
+        assertThatThrownBy(new WorkerFolder(folder)::awaitAttached)
+                .hasMessageContaining("No route");
     }
 }

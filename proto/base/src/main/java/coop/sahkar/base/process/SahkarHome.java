@@ -1,7 +1,11 @@
 package coop.sahkar.base.process;
 
+import java.lang.management.ManagementFactory;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Paths of the installed distribution, which the launcher script passes as system properties. */
@@ -35,9 +39,36 @@ public final class SahkarHome {
     public static Path launcher() {
         if (WindowsProcess.IS_WINDOWS) {
             throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "This command starts other processes, which is not supported on Windows; run it in WSL.");
+                    ExitCode.FAILED, "This command is not supported on Windows; run it in WSL.");
         }
         return folder().resolve("bin/sahkar");
+    }
+
+    /**
+     * Returns the command line that runs a sahkar command in a new process. On Windows it starts
+     * Java itself: cmd.exe would interpret the arguments, and outlive a stop.
+     */
+    public static List<String> command(List<String> arguments) {
+        List<String> words = new ArrayList<>();
+        if (WindowsProcess.IS_WINDOWS) {
+            List<String> inherited =
+                    new ArrayList<>(ManagementFactory.getRuntimeMXBean().getInputArguments());
+            jvmOptions("OWN").forEach(inherited::remove);
+            words.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
+            words.addAll(jvmOptions(arguments.getFirst().equals("worker") ? "WORKER" : "OTHER"));
+            words.addAll(inherited);
+            words.add("coop.sahkar.deploy.cli.Sahkar");
+        } else {
+            words.add(launcher().toString());
+        }
+        words.addAll(arguments);
+        return words;
+    }
+
+    /** Reads a variable that {@code sahkar.cmd} sets. */
+    private static List<String> jvmOptions(String kind) {
+        return Stream.of(System.getenv().getOrDefault("JVM_OPTIONS_" + kind, "").split(" ", -1))
+                .filter(word -> !word.isEmpty())
+                .toList();
     }
 }

@@ -8,12 +8,15 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import oshi.SystemInfo;
+import oshi.hardware.HardwareAbstractionLayer;
 
 /**
  * What decides which build of llama.cpp suits a machine.
@@ -26,14 +29,14 @@ public record GpuDrivers(String platform, String nvidiaReport, boolean vulkan, S
     private static final List<String> NVIDIA_QUERY =
             List.of(
                     "nvidia-smi",
-                    "--query-gpu=driver_version,compute_cap",
+                    "--query-gpu=driver_version,compute_cap,name",
                     "--format=csv,noheader");
 
     /** A driver that is not in use yet takes seconds to start. */
     private static final Duration TIMEOUT = Duration.ofSeconds(20);
 
     private static final Pattern NVIDIA_CARD =
-            Pattern.compile("(?m)^\\s*(\\d{1,4})[\\d.]*,\\s*(\\d{1,2})\\.(\\d)");
+            Pattern.compile("(?m)^\\s*(\\d{1,4})[\\d.]*,\\s*(\\d{1,2})\\.(\\d)(?:, *(.+))?");
 
     private static final List<String> GLIBC_QUERY = List.of("getconf", "GNU_LIBC_VERSION");
     private static final Pattern GLIBC = Pattern.compile("glibc 2\\.(\\d{1,3})");
@@ -134,6 +137,62 @@ public record GpuDrivers(String platform, String nvidiaReport, boolean vulkan, S
                         "it needs glibc 2.%d, and this system has 2.%s"
                                 .formatted(needed, version.group(1)))
                 : Optional.empty();
+    }
+
+    /** The product name of the first NVIDIA card, or else a general term. */
+    public String cardName() {
+        return cards().map(card -> card.group(4))
+                .filter(Objects::nonNull)
+                .findFirst()
+                .orElse("this machine's GPU");
+    }
+
+    /**
+     * Returns a line for the processor, for each card and its driver, and for the backends that
+     * suit them.
+     */
+    public List<String> describe() {
+        List<String> lines = new ArrayList<>();
+        try {
+            HardwareAbstractionLayer hardware = new SystemInfo().getHardware();
+            lines.add("CPU: " + hardware.getProcessor().getProcessorIdentifier().getName().strip());
+            hardware.getGraphicsCards()
+                    .forEach(card ->
+                            lines.add(
+                                    "GPU: %s, %s"
+                                            .formatted(card.getName(), card.getVersionInfo())));
+        } catch (LinkageError | RuntimeException e) {
+            lines.add("The hardware cannot be listed: " + e);
+        }
+        cards().forEach(card ->
+                lines.add("NVIDIA driver, compute capability and card: " + card.group().strip()));
+        Programs.output(List.of("vulkaninfo", "--summary"), TIMEOUT)
+                .orElse("")
+                .lines()
+                .filter(line -> line.contains("driverInfo"))
+                .forEach(line -> lines.add("Vulkan driver:" + line.replaceFirst(".*=", "")));
+        lines.add(
+                "Backends that suit the drivers, the best first: " + String.join(", ", backends()));
+        driverAdvice().ifPresent(lines::add);
+        return lines;
+    }
+
+    /**
+     * True if Windows enforces Smart App Control, which blocks unsigned libraries that few people
+     * use.
+     */
+    public boolean blocksUnsignedLibraries() {
+        return platform.startsWith("windows")
+                && Programs.output(
+                                List.of(
+                                        "reg",
+                                        "query",
+                                        "HKLM\\SYSTEM\\CurrentControlSet\\Control\\CI\\Policy",
+                                        "/v",
+                                        "VerifiedAndReputablePolicyState"),
+                                TIMEOUT)
+                        .filter(value -> value.strip().endsWith(" 0x1"))
+                        .isPresent();
     }
 
     private Cuda cuda12() {

@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -80,12 +81,12 @@ public final class LlamaInstaller {
             throws IOException, InterruptedException {
         boolean downloadFailed = false;
         for (String backend : backends) {
-            List<LlamaArchive> needed = archivesOf(backend);
+            List<LlamaArchive> needed = archivesOf(archives, backend);
             if (needed.isEmpty()) {
                 continue;
             }
             Path folder = folderOf(backend, needed);
-            boolean present = release.current().equals(Optional.of(folder));
+            boolean present = release.inUse().contains(folder);
             Optional<String> reason = present ? Optional.empty() : obstacle.apply(backend);
             if (reason.isPresent()) {
                 note.accept("No llama.cpp for %s: %s.".formatted(title(backend), reason.get()));
@@ -128,15 +129,15 @@ public final class LlamaInstaller {
     }
 
     /** CUDA comes on top of Vulkan, to which a worker falls back whenever CUDA fails. */
-    private List<LlamaArchive> archivesOf(String backend) {
+    static List<LlamaArchive> archivesOf(List<LlamaArchive> archives, String backend) {
         List<LlamaArchive> own =
                 archives.stream().filter(archive -> archive.backend().equals(backend)).toList();
         return backend.startsWith("cuda") && !own.isEmpty()
-                ? Stream.concat(archivesOf("vulkan").stream(), own.stream()).toList()
+                ? Stream.concat(archivesOf(archives, "vulkan").stream(), own.stream()).toList()
                 : own;
     }
 
-    private static String title(String backend) {
+    static String title(String backend) {
         return switch (backend) {
             case "cpu" -> "the CPU";
             case "vulkan" -> "Vulkan";
@@ -200,13 +201,10 @@ public final class LlamaInstaller {
             }
             throw e;
         }
+        List<Path> kept = new ArrayList<>(release.inUse());
+        kept.addAll(List.of(folder, release.root().resolve(DOWNLOADS)));
+        release.setCurrent(folder);
         if (!present) {
-            List<Path> kept =
-                    List.of(
-                            folder,
-                            release.current().orElse(folder),
-                            release.root().resolve(DOWNLOADS));
-            release.setCurrent(folder);
             try (Stream<Path> files = Files.list(release.root())) {
                 files.filter(file -> Files.isDirectory(file) && !kept.contains(file))
                         .forEach(this::discard);

@@ -3,6 +3,7 @@ package coop.sahkar.donor.install;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.donor.AutoUpgrade;
+import coop.sahkar.donor.service.AutomaticStart;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -107,6 +108,7 @@ public record ScriptInstaller(
         ProcessBuilder script = installation.orElseThrow().installer(words, data);
         // A system service has no HOME, and the script finds the installation by it.
         script.environment().put("HOME", file("../../..").toString());
+        script.environment().put(AutomaticStart.VARIABLE, "yes");
         return script.start();
     }
 }

@@ -32,8 +32,13 @@ public record LaunchAgent(String command, Path home, String domain, Runner runne
      * 0, so one that a restart cannot help reports success there; its log has the error.
      */
     public static int exitCode(int code, String command, Map<String, String> environment) {
-        boolean isAgent = (LABEL_PREFIX + command).equals(environment.get(LABEL_VARIABLE));
-        return isAgent && (code == ExitCode.USAGE || code == ExitCode.REMOVED) ? ExitCode.OK : code;
+        return runs(command, environment) && (code == ExitCode.USAGE || code == ExitCode.REMOVED)
+                ? ExitCode.OK
+                : code;
+    }
+
+    static boolean runs(String command, Map<String, String> environment) {
+        return (LABEL_PREFIX + command).equals(environment.get(LABEL_VARIABLE));
     }
 
     private String label() {

@@ -33,6 +33,7 @@ public record WindowsStartup(Path appData, Path dataFolder, Consumer<String> not
         return String.join(
                 "\r\n",
                 "@chcp 65001 >nul",
+                "@set " + AutomaticStart.VARIABLE + "=yes",
                 "@cd /d " + quote(launch.workingDirectory().toString()),
                 "@start \"Sahkar worker\" /min cmd /c call "
                         + quote(launch.launcher().toString())

@@ -39,6 +39,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Installs from a server that damages downloads. The archives have the real layout, and no real
@@ -176,7 +177,7 @@ class LlamaInstallerTest {
     }
 
     private DownloadedRelease release() {
-        return new DownloadedRelease(folder);
+        return new DownloadedRelease(folder, null);
     }
 
     private static List<String> filesIn(Path root) throws IOException {
@@ -340,5 +341,25 @@ class LlamaInstallerTest {
         assertThat(release().current()).isEqualTo(earlier);
         assertThat(filesIn(folder)).noneMatch(file -> file.startsWith("vulkan"));
         assertThat(notes.getLast()).contains("libgomp");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aRollbackFindsItsOwnRelease(boolean recordsIt) throws IOException {
+        Path root = folder.resolve("llama");
+        Path good = Files.createDirectories(root.resolve("cuda13-1"));
+        Path failing = Files.createDirectories(root.resolve("cuda13-2"));
+        Path oldHome = Files.createDirectories(folder.resolve("versions/1"));
+        DownloadedRelease old = new DownloadedRelease(root, recordsIt ? oldHome : null);
+        old.setCurrent(good);
+
+        DownloadedRelease next =
+                new DownloadedRelease(
+                        root, Files.createDirectories(folder.resolve(".stage/version")));
+        assertThat(next.current()).contains(good);
+        next.setCurrent(failing);
+        assertThat(next.current()).contains(failing);
+        assertThat(next.inUse()).contains(good);
+        assertThat(old.current()).contains(good);
     }
 }

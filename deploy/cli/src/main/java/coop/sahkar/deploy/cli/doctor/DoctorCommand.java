@@ -74,7 +74,7 @@ public final class DoctorCommand extends Subcommand {
             names = "--speed-report",
             negatable = true,
             description =
-                    "Measure prefill and decode on the CPU and the GPU, which takes a few seconds. Default: if this machine has a worker. Not part of --json.")
+                    "End with a hardware report for a bug: cards, drivers, the worker's backend, self-test and memory, and measured speeds. It has no names or addresses, and takes a few seconds. Default: if this machine has a worker. Not part of --json.")
     private @Nullable Boolean speedReport;
 
     @Option(
@@ -130,7 +130,8 @@ public final class DoctorCommand extends Subcommand {
         if (!output.isJson()
                 && (speedReport == null ? !snapshot.workerId().isEmpty() : speedReport)) {
             out().println();
-            SpeedReport.print(
+            BugReport.print(
+                    dataFolder().resolve("worker"),
                     llama,
                     line -> {
                         out().println(line);

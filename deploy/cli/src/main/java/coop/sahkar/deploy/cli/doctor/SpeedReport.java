@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.doctor;
 
-import coop.sahkar.base.Release;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.proto.ByteSizes;
@@ -20,7 +19,7 @@ import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** Measures this machine's CPU and GPU, as a few lines that a donor can paste into a bug report. */
+/** Measures this machine's CPU and GPU, for the {@link BugReport}. */
 final class SpeedReport {
     private static final int ALL_LAYERS = 999;
 
@@ -39,14 +38,7 @@ final class SpeedReport {
             try {
                 LlamaLibrary library =
                         LlamaLibrary.select(llama, SahkarHome.folderOrNull(), scratch);
-                output.accept(
-                        "  sahkar %s, llama.cpp %s, %s %s, %s of RAM"
-                                .formatted(
-                                        Release.current().name(),
-                                        library.release(),
-                                        System.getProperty("os.name"),
-                                        System.getProperty("os.arch"),
-                                        ByteSizes.format(machine.memoryBytes())));
+                output.accept("  llama.cpp " + library.release());
                 output.accept(
                         "  CPU, %d threads: %s"
                                 .formatted(machine.cores(), measure(library, machine, scratch, 0)));

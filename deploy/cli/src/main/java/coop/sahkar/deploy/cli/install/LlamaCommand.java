@@ -6,6 +6,7 @@ import coop.sahkar.base.http.ArchiveDownloader;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.donor.install.GpuDrivers;
@@ -28,6 +29,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** {@code sahkar llama}. */
@@ -39,7 +41,13 @@ import picocli.CommandLine.Option;
             "Chooses CUDA, Vulkan, Metal or the CPU among llama.cpp's release archives, verifies the pinned checksums, and tries the result. An interrupted download resumes. Workers use it from their next start, instead of the bundled one. A pool's installer runs this for you; run it again after changing the GPU or its driver.",
             ""
         },
-        footer = {"", "Examples:", "  sahkar llama", "  sahkar llama --backend vulkan"})
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar llama",
+            "  sahkar llama --backend vulkan",
+            "  sahkar llama --retry"
+        })
 public final class LlamaCommand extends Subcommand {
     enum Backend {
         AUTO,
@@ -70,9 +78,39 @@ public final class LlamaCommand extends Subcommand {
             description = "The mirror's CA certificate, such as a pool's ca.pem.")
     private @Nullable Path mirrorCa;
 
+    @Option(
+            names = "--retry",
+            description =
+                    "Download nothing: let the worker try the GPU backends again that it has given up, and test them now.")
+    private boolean retry;
+
+    @Mixin private DataOptions data = new DataOptions();
+
     @Override
-    public Integer call() throws InterruptedException {
+    public Integer call() throws IOException, InterruptedException {
         Path home = SahkarHome.folder();
+        if (retry) {
+            Path worker = data.createFolder("worker");
+            GpuDetector.forgetVerdicts(worker);
+            testGpus(null, worker).forEach(this::note);
+            note(
+                    "The worker tries every backend again at its next start; restart it if it is running.");
+        } else {
+            install(home);
+        }
+        return ExitCode.OK;
+    }
+
+    private void requireUnsignedLibraries(GpuDrivers drivers, Path home) {
+        if (drivers.blocksUnsignedLibraries()) {
+            throw failure(
+                    "Smart App Control is on, and blocks llama.cpp's unsigned libraries, so none was downloaded. Use Sahkar in WSL, or try anyway with 'sahkar llama --backend %s'."
+                            .formatted(drivers.backends().getFirst()),
+                    home);
+        }
+    }
+
+    private void install(Path home) throws InterruptedException {
         DownloadedRelease release = DownloadedRelease.of(home);
         GpuDrivers drivers = GpuDrivers.detect();
         List<String> backends =
@@ -80,6 +118,7 @@ public final class LlamaCommand extends Subcommand {
                         ? drivers.backends()
                         : List.of(backend.name().toLowerCase(Locale.ROOT));
         if (backend == Backend.AUTO) {
+            requireUnsignedLibraries(drivers, home);
             drivers.driverAdvice().ifPresent(this::note);
         }
         String url =
@@ -127,12 +166,12 @@ public final class LlamaCommand extends Subcommand {
                     "llama.cpp cannot be installed (%s).".formatted(FileErrors.reason(e)),
                     e);
         }
-        return ExitCode.OK;
     }
 
     private void report(LlamaInstaller.Result result, Path home) throws IOException {
         if (result.backend().filter(name -> !name.equals("cpu")).isPresent()) {
-            testGpus(DownloadedRelease.of(home)).forEach(this::note);
+            DownloadedRelease release = DownloadedRelease.of(home);
+            testGpus(release.current().orElseThrow(), release.root()).forEach(this::note);
         }
         requireSuccess(result, home);
         if (result.downloadFailed()) {
@@ -148,11 +187,15 @@ public final class LlamaCommand extends Subcommand {
      * Computes a batch with each GPU backend, and returns lines for the donor. A release whose CUDA
      * fails stays installed: it has Vulkan and the CPU too, and a newer driver may run its CUDA.
      */
-    private List<String> testGpus(DownloadedRelease release) {
+    private List<String> testGpus(@Nullable Path release, Path scratch) {
         try {
             note("Testing the GPU; this can take minutes.");
-            LlamaLibrary library = load(release.current().orElseThrow());
-            List<Gpu> gpus = GpuDetector.probeGpus(library, release.root());
+            LlamaLibrary library =
+                    release == null
+                            ? LlamaLibrary.select(
+                                    null, SahkarHome.folder(), scratch.resolve("llama"))
+                            : load(release);
+            List<Gpu> gpus = GpuDetector.probeGpus(library, scratch);
             return Stream.concat(
                             library.backendFailures().stream()
                                     .map("The GPU backend %s."::formatted),

@@ -10,6 +10,7 @@ import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.ListenOptions;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.support.DataOptions;
+import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
@@ -385,6 +386,10 @@ public final class PublishCommand extends Subcommand {
     private void offerInPlace(String modelId, OriginalFiles files, Consumer<String> note) {
         if (files.paths().isEmpty()
                 || !urls.isEmpty()
+                || !(pool.usesDefaultAddresses()
+                        || pool.addresses().stream()
+                                .allMatch(
+                                        address -> Endpoint.isLoopbackLiteral(address.toString())))
                 || !HomeFolder.isHome(data.path("coordinator"))) {
             return;
         }

@@ -8,7 +8,9 @@ import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.worker.LimitOptions;
 import coop.sahkar.donor.Programs;
+import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.donor.install.DonorInstallation;
 import coop.sahkar.donor.service.LaunchAgent;
 import coop.sahkar.donor.service.ServiceManager;
@@ -103,7 +105,7 @@ public final class ServiceCommand extends Subcommand {
         ServiceManager manager = manager(wrapped);
         try {
             return switch (action) {
-                case INSTALL -> install(manager, drainSeconds(wrapped) + STOP_GRACE_SECONDS);
+                case INSTALL -> install(manager, wrapped);
                 case SHOW -> manager.show();
                 case REMOVE -> remove(manager);
             };
@@ -115,13 +117,25 @@ public final class ServiceCommand extends Subcommand {
         }
     }
 
+    private static WorkerFolder workerFolder(CommandSpec wrapped) {
+        Path data = wrapped.findOption("--data").getValue();
+        return new WorkerFolder(
+                (data == null ? XdgFolders.data(System.getenv()) : data).resolve("worker"));
+    }
+
     private ServiceManager manager(CommandSpec wrapped) {
         if (WindowsProcess.IS_WINDOWS && command.equals("worker")) {
-            Path data = wrapped.findOption("--data").getValue();
+
             return new WindowsStartup(
                     Path.of(System.getenv().getOrDefault("APPDATA", "")),
-                    (data == null ? XdgFolders.data(System.getenv()) : data).resolve("worker"),
+                    workerFolder(wrapped).path(),
                     this::note);
+        }
+        if (WindowsProcess.IS_WINDOWS) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "On Windows, only a worker runs as a service. To start %s at sign-in, put a shortcut to it into the folder shell:startup."
+                            .formatted(command));
         }
         if (System.getProperty("os.name").startsWith("Mac")) {
             String uid =
@@ -139,7 +153,7 @@ public final class ServiceCommand extends Subcommand {
                 command, user || !"root".equals(System.getProperty("user.name")), this::execute);
     }
 
-    private int install(ServiceManager manager, int stopSeconds)
+    private int install(ServiceManager manager, CommandSpec wrapped)
             throws IOException, InterruptedException {
         Path launcher =
                 DonorInstallation.current()
@@ -158,10 +172,22 @@ public final class ServiceCommand extends Subcommand {
                                 options,
                                 Path.of(System.getProperty("java.home")),
                                 Path.of("").toAbsolutePath(),
-                                stopSeconds));
+                                drainSeconds(wrapped) + STOP_GRACE_SECONDS));
         Files.createDirectories(manager.file().getParent());
         Files.writeString(manager.file(), definition);
-        manager.start().forEach(out()::println);
+        WorkerFolder folder = workerFolder(wrapped);
+        for (CommandSpec mixin : wrapped.mixins().values()) {
+            if (mixin.userObject() instanceof LimitOptions limits && Files.exists(folder.path())) {
+                var _ = folder.update(limits::applyTo);
+            }
+        }
+        List<String> lines = manager.start();
+        if (manager instanceof LaunchAgent && command.equals("worker")) {
+            // macOS may deny an agent the local network, which this terminal may use.
+            note("Waiting for the worker to reach its pool ...");
+            folder.awaitAttached();
+        }
+        lines.forEach(out()::println);
         out().flush();
         return ExitCode.OK;
     }

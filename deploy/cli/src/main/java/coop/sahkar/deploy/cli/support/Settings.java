@@ -201,6 +201,15 @@ public final class Settings implements IDefaultValueProvider {
                                 longNames(option).stream()
                                         .map(name -> toVariableName(prefix + name)))
                         .toList();
+        return find(keys);
+    }
+
+    /** Returns another command's setting, such as {@code llama.backend}. */
+    public Optional<String> value(String key) {
+        return find(List.of(toVariableName(key))).map(Setting::value);
+    }
+
+    private Optional<Setting> find(List<String> keys) {
         return Stream.of(environment, file)
                 .flatMap(setting -> keys.stream().map(setting::get))
                 .filter(Objects::nonNull)

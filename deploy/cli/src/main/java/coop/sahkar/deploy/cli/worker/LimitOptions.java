@@ -2,7 +2,12 @@ package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Limit;
+import coop.sahkar.donor.service.AutomaticStart;
+import java.util.EnumMap;
 import java.util.Locale;
+import java.util.Map;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Model.CommandSpec;
@@ -211,7 +216,7 @@ public final class LimitOptions {
     }
 
     /** Applies the options on the command line. */
-    Controls applyTo(Controls saved) {
+    public Controls applyTo(Controls saved) {
         Controls controls = saved;
         for (Limit limit : Limit.values()) {
             controls = isOnCommandLine(limit) ? controls.with(limit, value(limit)) : controls;
@@ -228,7 +233,22 @@ public final class LimitOptions {
                             ? controls
                             : controls.withConfigured(limit, value(limit));
         }
-        return applyTo(controls);
+        return applyAtStart(controls, this::isOnCommandLine);
+    }
+
+    /** Applies the options from all sources, for a worker that this command starts. */
+    public Controls applyForChildTo(Controls saved) {
+        return applyAtStart(saved, limit -> !value(limit).isEmpty());
+    }
+
+    /** A command line that is only repeated must not undo what the donor has set since. */
+    private Controls applyAtStart(Controls saved, Predicate<Limit> given) {
+        Map<Limit, String> arguments = new EnumMap<>(Limit.class);
+        Stream.of(Limit.values())
+                .filter(given)
+                .forEach(limit -> arguments.put(limit, value(limit)));
+        Controls controls = saved.withArguments(spec.name(), arguments);
+        return AutomaticStart.isCurrent(spec.name()) ? controls : applyTo(controls);
     }
 
     /** Checks a value of the {@link Limit} after which its subclass is named. */

@@ -15,6 +15,7 @@ import coop.sahkar.deploy.cli.connect.PoolLocator;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.install.BackendOffer;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.Logging;
@@ -49,6 +50,7 @@ import coop.sahkar.worker.agent.config.WorkerException;
 import coop.sahkar.worker.agent.config.WorkerIdentity;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.control.KnownCoordinators;
+import coop.sahkar.worker.agent.host.CrashMarker;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Base64;
@@ -94,6 +96,7 @@ public final class WorkerCommand extends Subcommand {
     @Mixin private JoinTokenOption token = new JoinTokenOption();
     @Mixin private ExposeOption expose = new ExposeOption();
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
+    @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private LimitOptions limits = new LimitOptions();
 
     @Option(
@@ -233,6 +236,9 @@ public final class WorkerCommand extends Subcommand {
             note(WorkerJoin.join(options, time));
             return ExitCode.OK;
         }
+        if (!exitWithParent && llama == null) {
+            backend.run(options.gpu().maxLayers() > 0, this::note);
+        }
         WorkerConsole console = new WorkerConsole(encrypted, time::now, this::note);
         console.setMachineName(options.machineName());
         try (WorkerShutdown shutdown =
@@ -241,7 +247,7 @@ public final class WorkerCommand extends Subcommand {
                         folder.drainProgress(ProcessHandle.current()),
                         time.stretch(WorkerShutdown.TAKE_OVER_MILLIS),
                         console::print,
-                        () -> Runtime.getRuntime().halt(ExitCode.OK))) {
+                        () -> halt(folder))) {
             shutdown.installSignalHandlers(exitWithParent);
             if (WindowsProcess.IS_WINDOWS) {
                 WindowsProcess.lowerPriority();
@@ -251,6 +257,11 @@ public final class WorkerCommand extends Subcommand {
             serve(launch, options, folder, console, shutdown, time);
         }
         return ExitCode.OK;
+    }
+
+    private static void halt(WorkerFolder folder) {
+        new CrashMarker(folder.path()).delete();
+        Runtime.getRuntime().halt(ExitCode.OK);
     }
 
     private void serve(
@@ -325,6 +336,7 @@ public final class WorkerCommand extends Subcommand {
             throws WorkerException, InterruptedException {
         try {
             shutdown.setWorker(() -> {
+                new CrashMarker(folder.path()).delete(); // the system may not wait for the load
                 supervisor.release();
                 return worker.node();
             });

@@ -8,6 +8,7 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.chat.ChatLoop;
 import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.chat.Conversation;
+import coop.sahkar.deploy.cli.install.BackendOffer;
 import coop.sahkar.deploy.cli.model.ModelLocator;
 import coop.sahkar.deploy.cli.prompt.HistoryFile;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -100,6 +101,7 @@ public final class DemoCommand extends Subcommand {
     @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "The prompt.")
     private List<String> prompt = List.of();
 
+    @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
     @Override
@@ -125,6 +127,9 @@ public final class DemoCommand extends Subcommand {
         try (ResourceScope lifetime = new ResourceScope()) {
             ModelOrigin origin = openModel(modelName, lifetime);
             Path launcher = SahkarHome.launcher();
+            if (model != null) {
+                backend.run(true, line -> note("demo: " + line));
+            }
             reportStep("starting a coordinator");
             DemoPool pool = lifetime.add(DemoPool.start(policy(), null, time));
             int stages = chaos ? Math.min(CHAOS_STAGES, workerCount) : workerCount;

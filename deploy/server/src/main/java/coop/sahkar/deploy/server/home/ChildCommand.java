@@ -1,6 +1,8 @@
 package coop.sahkar.deploy.server.home;
 
 import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.base.process.WindowsProcess;
+import coop.sahkar.deploy.cli.support.ParentMonitor;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.util.List;
@@ -15,6 +17,7 @@ final class ChildCommand implements AutoCloseable {
     private static final long STOP_SECONDS = 20;
 
     private final Process process;
+    private final boolean watchesParent;
 
     /**
      * Starts the command.
@@ -27,15 +30,13 @@ final class ChildCommand implements AutoCloseable {
             List<String> arguments,
             Redirect output)
             throws IOException {
+        watchesParent = command.contains("--exit-with-parent");
         process =
                 new ProcessBuilder(
-                                Stream.of(
-                                                List.of(SahkarHome.launcher().toString()),
-                                                command,
-                                                commonOptions,
-                                                arguments)
-                                        .flatMap(List::stream)
-                                        .toList())
+                                SahkarHome.command(
+                                        Stream.of(command, commonOptions, arguments)
+                                                .flatMap(List::stream)
+                                                .toList()))
                         .redirectError(Redirect.INHERIT)
                         .redirectOutput(output)
                         .start();
@@ -58,7 +59,12 @@ final class ChildCommand implements AutoCloseable {
 
     @Override
     public void close() {
-        process.toHandle().destroy(); // Process.destroy closes stdin, on which the child would halt
+        if (watchesParent && WindowsProcess.IS_WINDOWS) {
+            ParentMonitor.requestStop(process);
+        } else {
+            process.toHandle()
+                    .destroy(); // Process.destroy closes stdin, on which the child would halt
+        }
         try {
             if (!process.waitFor(STOP_SECONDS, TimeUnit.SECONDS)) {
                 process.destroyForcibly();

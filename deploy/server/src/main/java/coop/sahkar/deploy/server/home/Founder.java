@@ -121,9 +121,9 @@ final class Founder {
 
     /**
      * Lets the owner remove models at once, and names the pool, unless the policy says otherwise
-     * already.
+     * already; false on failure.
      */
-    void applyHomeDefaults() {
+    boolean applyHomeDefaults() {
         try {
             JsonNode policy = host().get("/v1/policy/settings").path("settings");
             Map<String, String> changes = new TreeMap<>();
@@ -140,11 +140,13 @@ final class Founder {
                     && !policy.path("votes.members_decide").asString("").equals("on")) {
                 host().post("/v1/policy/settings", Map.of("settings", changes));
             }
+            return true;
         } catch (CommandFailure failure) {
             LOG.warn(
                     "removing a model keeps its notice period; 'sahkar policy set {}=0' ends that: {}",
                     NOTICE,
                     failure.getMessage());
+            return false;
         }
     }
 

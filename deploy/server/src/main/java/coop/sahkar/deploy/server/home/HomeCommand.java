@@ -14,6 +14,7 @@ import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.install.BackendOffer;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -22,6 +23,8 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
 import coop.sahkar.deploy.server.coordinator.HomeSettings;
 import coop.sahkar.deploy.server.coordinator.TunnelMode;
+import coop.sahkar.donor.Controls;
+import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.governance.Account;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
@@ -37,7 +40,6 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
@@ -76,9 +78,8 @@ public final class HomeCommand extends Subcommand {
 
     @Mixin private DataOptions data = new DataOptions();
 
-    @SuppressWarnings("UnusedVariable") // Read through the spec, and passed on to the worker.
-    @Mixin(name = "limits")
-    private LimitOptions limits = new LimitOptions();
+    @Mixin private BackendOffer backend = new BackendOffer();
+    @Mixin private LimitOptions limits = new LimitOptions();
 
     @Parameters(
             paramLabel = "MODEL",
@@ -92,7 +93,7 @@ public final class HomeCommand extends Subcommand {
             names = "--public",
             paramLabel = "NAME[:PORT]",
             description =
-                    "Where others reach the pool. The default port is 443, or --port for a private address without a tunnel. A DNS name on port 443 gets a certificate from Let's Encrypt, which accepts its terms. Default: the previous value, initially this PC's address; 'off' returns to that.")
+                    "Where others reach the pool. The default port is 443, or --port for a private address. A DNS name on port 443 gets a certificate from Let's Encrypt, which accepts its terms. Default: the previous value, initially this PC's address; 'off' returns to that.")
     private @Nullable String publicName;
 
     @Option(
@@ -157,11 +158,11 @@ public final class HomeCommand extends Subcommand {
                         .map(old -> !Objects.equals(old.publicAddress(), settings.publicAddress()))
                         .orElse(true);
         Founder founder = new Founder(data.path(""), settings, save(settings));
+        prepareWorker(settings);
         try (ResourceScope lifetime = new ResourceScope()) {
             // The coordinator stops first, so that the worker does not wait for others to take
             // over.
-            HomeWorker worker =
-                    lifetime.add(new HomeWorker(commonOptions(), limitOptions(), this::print));
+            HomeWorker worker = lifetime.add(new HomeWorker(commonOptions(), this::print));
             HomePool pool =
                     lifetime.add(
                             new HomePool(folder, settings, founder, commonOptions(), this::print));
@@ -177,8 +178,7 @@ public final class HomeCommand extends Subcommand {
             }
             pool.start();
             List<String> secrets = founder.signUp(accountName());
-            if (!settings.prepared()) {
-                founder.applyHomeDefaults();
+            if (!settings.prepared() && founder.applyHomeDefaults()) {
                 settings.asClosed(true).write(folder);
             }
             pool.printBanner(secrets, invite || !secrets.isEmpty(), !pending.isDue());
@@ -279,11 +279,7 @@ public final class HomeCommand extends Subcommand {
                             .formatted(MAX_PORT));
         }
         PublicAddress address =
-                publicName == null
-                        ? saved.publicAddress()
-                        : parsePublic(
-                                publicName,
-                                mode == TunnelMode.OFF ? ownPort : PublicAddress.HTTPS_PORT);
+                publicName == null ? saved.publicAddress() : parsePublic(publicName, ownPort, mode);
         if (address == null && tunnel != null && tunnel != TunnelMode.OFF) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -329,7 +325,7 @@ public final class HomeCommand extends Subcommand {
         return folder.toString();
     }
 
-    private static @Nullable PublicAddress parsePublic(String text, int ownPort) {
+    private static @Nullable PublicAddress parsePublic(String text, int ownPort, TunnelMode mode) {
         if (text.strip().equalsIgnoreCase("off")) {
             return null;
         }
@@ -338,7 +334,7 @@ public final class HomeCommand extends Subcommand {
             // Nothing forwards a port within a VPN.
             boolean direct =
                     AddressScope.ofEndpoint(address.endpoint()) != AddressScope.INTERNET
-                            || address.host().endsWith(".ts.net");
+                            || (address.host().endsWith(".ts.net") && mode == TunnelMode.OFF);
             return direct && address.port() == PublicAddress.HTTPS_PORT && !text.contains(":443")
                     ? new PublicAddress(address.host(), ownPort)
                     : address;
@@ -374,16 +370,17 @@ public final class HomeCommand extends Subcommand {
     }
 
     private List<String> commonOptions() {
-        return given(Stream.of(spec.findOption("--data"), spec.findOption("--config")));
-    }
-
-    private List<String> limitOptions() {
-        return given(Objects.requireNonNull(spec.mixins().get("limits")).options().stream());
-    }
-
-    private static List<String> given(Stream<OptionSpec> options) {
-        return options.filter(option -> option.getValue() != null)
+        return Stream.of(spec.findOption("--data"), spec.findOption("--config"))
+                .filter(option -> option.getValue() != null)
                 .map(option -> option.longestName() + "=" + option.getValue())
                 .toList();
+    }
+
+    private void prepareWorker(HomeSettings settings) throws InterruptedException {
+        Controls controls =
+                new WorkerFolder(data.createFolder("worker")).update(limits::applyForChildTo);
+        if (settings.lends()) {
+            backend.run(controls.gpu().maxLayers() > 0, this::note);
+        }
     }
 }

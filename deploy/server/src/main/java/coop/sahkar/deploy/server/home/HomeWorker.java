@@ -14,9 +14,6 @@ import org.jspecify.annotations.Nullable;
 final class HomeWorker implements AutoCloseable {
     private static final Backoff RESTART_DELAY = new Backoff(10_000, 600_000);
 
-    /** A worker that has run for this long has saved its limits. */
-    private static final long STARTED_MILLIS = 60_000;
-
     /** A crash after this long starts the backoff anew; loading a large shard takes less. */
     private static final long STABLE_MILLIS = 3_600_000;
 
@@ -31,7 +28,7 @@ final class HomeWorker implements AutoCloseable {
 
     private final List<String> commonOptions;
     private final Consumer<String> output;
-    private List<String> unsavedLimits;
+
     private @Nullable ChildCommand process;
 
     /** When the process started, or when the next one is due. */
@@ -40,9 +37,9 @@ final class HomeWorker implements AutoCloseable {
     private int crashes;
 
     /** The first {@link #tick} starts the worker. */
-    HomeWorker(List<String> commonOptions, List<String> limits, Consumer<String> output) {
+    HomeWorker(List<String> commonOptions, Consumer<String> output) {
         this.commonOptions = commonOptions;
-        this.unsavedLimits = limits;
+
         this.output = output;
     }
 
@@ -54,13 +51,11 @@ final class HomeWorker implements AutoCloseable {
                         new ChildCommand(
                                 List.of("worker", "--exit-with-parent"),
                                 commonOptions,
-                                unsavedLimits,
+                                List.of(),
                                 Redirect.INHERIT);
             }
         } else if (!process.isAlive()) {
             onExit(process.awaitExit(), nowMillis);
-        } else if (nowMillis - startMillis >= STARTED_MILLIS) {
-            unsavedLimits = List.of(); // so that a restart keeps the donor's later changes
         }
     }
 

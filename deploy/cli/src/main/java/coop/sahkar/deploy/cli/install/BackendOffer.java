@@ -1,0 +1,128 @@
+package coop.sahkar.deploy.cli.install;
+
+import coop.sahkar.base.files.FileErrors;
+import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.Settings;
+import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.donor.install.BetterBackend;
+import coop.sahkar.donor.install.GpuDrivers;
+import coop.sahkar.donor.service.AutomaticStart;
+import coop.sahkar.worker.agent.config.Machine;
+import coop.sahkar.worker.llama.DownloadedRelease;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Spec;
+
+/**
+ * Offers the GPU's backend before a command starts workers. A pool's installer downloads it
+ * unasked.
+ */
+public final class BackendOffer {
+    /** A start in a terminal that nobody watches goes on after this time. */
+    private static final long MAX_WAIT_MILLIS = 120_000;
+
+    private static final long POLL_MILLIS = 100;
+
+    @Spec(Spec.Target.MIXEE)
+    private CommandSpec spec = CommandSpec.create();
+
+    @Option(
+            names = "--download-backend",
+            arity = "1",
+            paramLabel = "yes|no",
+            description =
+                    "Whether to download the llama.cpp that suits this machine's GPU, such as CUDA's, if it is missing. Default: ask once in a terminal; otherwise no, unless a worker cannot run without it.")
+    private @Nullable Boolean download;
+
+    /**
+     * Makes the offer, and says so if workers will use a slower backend.
+     *
+     * @param usesGpu false if the donor has switched the GPU off
+     */
+    public void run(boolean usesGpu, Consumer<String> note) throws InterruptedException {
+        Path home = SahkarHome.folderOrNull();
+        if (home == null || !Machine.mayHaveGpus()) {
+            return;
+        }
+        GpuDrivers drivers = GpuDrivers.detect();
+        String chosen = usesGpu ? configuredBackend() : "cpu";
+        List<String> backends = chosen.equals("auto") ? drivers.backends() : List.of(chosen);
+        if (chosen.equals("auto")) {
+            drivers.driverAdvice().ifPresent(note);
+            drivers.obstacle(backends.getFirst())
+                    .ifPresent(reason ->
+                            note.accept(
+                                    "The fastest backend, %s, is not used: %s."
+                                            .formatted(backends.getFirst(), reason)));
+        }
+        Optional<BetterBackend> better = BetterBackend.find(home, drivers, backends);
+        try {
+            if (better.isPresent()
+                    && (download == null ? ask(better.get(), home, note) : download)) {
+                install(chosen);
+            }
+        } catch (IOException e) {
+            note.accept("llama.cpp was not downloaded (%s).".formatted(FileErrors.reason(e)));
+        }
+        BetterBackend.find(home, drivers, backends).map(BetterBackend::notice).ifPresent(note);
+    }
+
+    private String configuredBackend() {
+        return spec.defaultValueProvider() instanceof Settings settings
+                ? settings.value("llama.backend").orElse("auto").toLowerCase(Locale.ROOT)
+                : "auto";
+    }
+
+    private boolean ask(BetterBackend better, Path home, Consumer<String> note)
+            throws IOException, InterruptedException {
+        Path declined = DownloadedRelease.of(home).root().resolve("declined-" + better.backend());
+        if (better.required()
+                || Files.exists(declined)
+                || !StandardStreams.isStdinTerminal()
+                || !StandardStreams.isStderrTerminal()
+                || AutomaticStart.isCurrent(spec.name())) {
+            return better.required();
+        }
+        note.accept(better.question() + " [Y/n]");
+        for (long waited = 0; System.in.available() == 0; waited += POLL_MILLIS) {
+            if (waited >= MAX_WAIT_MILLIS) {
+                return false;
+            }
+            Thread.sleep(POLL_MILLIS);
+        }
+        String reply =
+                new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))
+                        .readLine();
+        boolean accepted = reply != null && reply.strip().matches("(?i)(y.*)?");
+        if (!accepted) {
+            Files.createDirectories(declined.getParent());
+            Files.write(declined, new byte[0]);
+        }
+        return accepted;
+    }
+
+    /** In a process of its own, since its test loads every GPU backend for good. */
+    private void install(String backend) throws IOException, InterruptedException {
+        List<String> arguments = new ArrayList<>(List.of("llama", "--backend=" + backend));
+        Optional.ofNullable(spec.findOption("--config").<Path>getValue())
+                .ifPresent(file -> arguments.add("--config=" + file));
+        Process process = new ProcessBuilder(SahkarHome.command(arguments)).inheritIO().start();
+        try (ResourceScope lifetime = new ResourceScope()) {
+            lifetime.<AutoCloseable>add(process::destroy);
+            process.waitFor();
+        }
+    }
+}
