@@ -4,6 +4,7 @@ import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufFileName;
 import coop.sahkar.model.gguf.PartName;
 import coop.sahkar.model.gguf.Sidecars;
+import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
@@ -123,7 +124,8 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
         Map<String, Path> paths = new TreeMap<>();
         Map<String, Long> bytes = new TreeMap<>();
         for (List<Path> parts : group(candidates)) {
-            String relative = root.relativize(parts.getFirst()).toString();
+            String relative =
+                    root.relativize(parts.getFirst()).toString().replace(File.separatorChar, '/');
             paths.put(relative, parts.getFirst());
             for (Path part : parts) {
                 Path data = OllamaStore.layer(part, "model").filter(Files::exists).orElse(part);

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.download;
 
 import coop.sahkar.base.LlamaArchive;
 import coop.sahkar.base.Release;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.FileVisitOption;
 import java.nio.file.Files;
@@ -71,7 +72,13 @@ public final class DonorFiles {
         if (Files.isDirectory(folder)) {
             try (Stream<Path> paths = Files.walk(folder, depth, FileVisitOption.FOLLOW_LINKS)) {
                 paths.filter(Files::isRegularFile)
-                        .forEach(file -> files.put(prefix + folder.relativize(file), file));
+                        .forEach(file ->
+                                files.put(
+                                        prefix
+                                                + folder.relativize(file)
+                                                        .toString()
+                                                        .replace(File.separatorChar, '/'),
+                                        file));
             }
         }
         files.keySet().removeIf(included.negate());

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.download;
 
+import coop.sahkar.base.process.WindowsProcess;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
@@ -33,7 +34,9 @@ final class TarWriter {
         for (var file : files.entrySet()) {
             TarArchiveEntry entry = new TarArchiveEntry(file.getKey());
             entry.setSize(Files.size(file.getValue()));
-            entry.setMode(Files.isExecutable(file.getValue()) ? 0755 : 0644);
+            // Windows has no such bit, and the launcher needs it on a donor's Linux or Mac.
+            entry.setMode(
+                    WindowsProcess.IS_WINDOWS || Files.isExecutable(file.getValue()) ? 0755 : 0644);
             entry.setModTime(MODIFIED);
             tar.putArchiveEntry(entry);
             total += Files.copy(file.getValue(), tar);
