@@ -137,7 +137,7 @@ class GpuFallbackIT {
                             "cuda.so is not used",
                             "memory: GPU",
                             "% from the CPU; the limit is 20 %",
-                            "prefill")
+                            "tokens/s, prefill unknown")
                     .doesNotContain(scratch.toString(), "127.0.0.1");
             worker.kill();
 
@@ -361,7 +361,8 @@ class GpuFallbackIT {
                         command ->
                                 withEnvironment(
                                         "STAND_IN_SLOW=" + scratch.resolve("slow"),
-                                        withEnvironment(GPU_VARIABLE + "=0", command)),
+                                        withEnvironment(
+                                                GPU_VARIABLE + "=0", interruptible(command))),
                         "gpu",
                         "--llama",
                         release().toString());
@@ -373,6 +374,13 @@ class GpuFallbackIT {
         Node worker = startWorker(pool);
         worker.kill();
         return worker.output();
+    }
+
+    /** A pool's child ignores Ctrl-C, and so does a background job. */
+    private static List<String> interruptible(List<String> command) {
+        return withEnvironment(
+                "--default-signal=INT,HUP",
+                command.stream().filter(word -> !word.equals("--exit-with-parent")).toList());
     }
 
     private static List<String> withEnvironment(String variable, List<String> command) {

@@ -25,6 +25,9 @@ import org.slf4j.LoggerFactory;
  * outlasts a crash, and names models only by their architecture.
  */
 public final class HardwareReport implements AutoCloseable {
+    /** With fewer, the time of a full batch is only extrapolated from decode steps. */
+    private static final int MIN_PROMPT_ROWS = 1_000;
+
     private static final Logger LOG = LoggerFactory.getLogger(HardwareReport.class);
     private static final String FILE = "hardware-report";
     private static final long INTERVAL_SECONDS = 5;
@@ -90,15 +93,19 @@ public final class HardwareReport implements AutoCloseable {
                                 100 * share,
                                 100 * Fingerprints.LIMIT)));
         Optional.ofNullable(shard.stats())
-                .map(StageStats::times)
-                .filter(StageTimes::measured)
-                .ifPresent(times ->
-                        lines.add(
-                                "  speed of these layers: prefill %d tokens/s, decode %d tokens/s"
-                                        .formatted(
-                                                rowsPerSecond(times, times.maxRows()),
-                                                rowsPerSecond(times, 1))));
+                .filter(stats -> stats.times().measured())
+                .ifPresent(stats -> lines.add(describeSpeed(stats)));
         return lines;
+    }
+
+    private static String describeSpeed(StageStats stats) {
+        StageTimes times = stats.times();
+        String prefill =
+                stats.rowsComputed() - stats.batches() < MIN_PROMPT_ROWS
+                        ? "unknown before %d tokens of prompts".formatted(MIN_PROMPT_ROWS)
+                        : rowsPerSecond(times, times.maxRows()) + " tokens/s";
+        return "  speed of these layers: decode %d tokens/s, prefill %s"
+                .formatted(rowsPerSecond(times, 1), prefill);
     }
 
     private static long rowsPerSecond(StageTimes times, int rows) {
