@@ -116,7 +116,8 @@ class WindowsIT {
             pc.run(wine.resolve("windows"), "--reset");
             refuseToDownloadUnderSmartAppControl();
 
-            Node home = asFounder("home " + LIMITS + " \"R&D tiny.gguf\"");
+            String limits = LIMITS + " --disk 3500K"; // too little for the whole model
+            Node home = asFounder("home " + limits + " \"R&D tiny.gguf\"");
             PublicPool.awaitOutput(home, "In another terminal");
             Node donor =
                     linux.start(
@@ -124,27 +125,41 @@ class WindowsIT {
                             "SAHKAR_TIMEOUT_FACTOR=" + TestDefaults.TIMEOUT_FACTOR,
                             "sh",
                             "-c",
-                            PublicPool.find("SAHKAR_JOIN=.*", home.output()) + " " + LIMITS);
+                            PublicPool.find("SAHKAR_JOIN=.*", home.output()) + " " + limits);
             PublicPool.awaitOutput(home, "Chat at");
-            PublicPool.awaitOutput(donor, "Attached");
-            finish(asFounder("models rm r-d-tiny"));
-            finish(asFounder("publish --name split --min-stages 2 \"R&D tiny.gguf\""));
             String chat =
-                    "chat -v --temperature 0 --max-tokens %d \"%s\""
+                    "chat --temperature 0 --max-tokens %d \"%s\""
                             .formatted(TOKENS, Questions.STEADY);
             String expected = whole.generate(Questions.STEADY, TOKENS).strip();
             assertThat(finish(asFounder(chat))).contains(expected);
             assertThat(List.of(home, donor))
-                    .allSatisfy(node -> assertThat(node.output()).contains("Serving split"));
+                    .allSatisfy(node ->
+                            assertThat(node.output())
+                                    .containsOnlyOnce("Serving r-d-tiny")
+                                    .doesNotContain("r-d-tiny layers 0-5"));
 
             cmd("taskkill /f /im java.exe");
             var _ = TestInternet.awaitExit(home);
-            home = asFounder("home");
-            PublicPool.awaitOutput(home, "Serving split");
+            home =
+                    powershell(
+                            "$env:SAHKAR_TIMEOUT_FACTOR=%s; & 'Z:\\files\\My Sahkar\\bin\\sahkar.cmd' home"
+                                    .formatted(TestDefaults.TIMEOUT_FACTOR));
+            PublicPool.awaitOutput(home, "[Y/n]"); // for Vulkan, which the mirror lacks
+            Files.writeString(keyboard(), "n\r", StandardOpenOption.APPEND);
+            PublicPool.awaitOutput(home, "Serving");
             assertThat(finish(asFounder(chat))).contains(expected);
-            assertThat(home.output()).contains("lends 60").doesNotContain("recovery code");
+            assertThat(text(home)).contains("60.0").doesNotContain("recovery");
+            Files.deleteIfExists(wine.resolve("files/pool.backup"));
+            finish(asFounder("coordinator backup pool.backup"));
+            assertThat(wine.resolve("files/pool.backup")).isNotEmptyFile();
             PublicPool.awaitOutput(
                     asFounder("doctor"), "GGML_CUDA_MMQ_PREC=q8\r\n  KMP_BLOCKTIME=1");
+
+            Files.writeString(keyboard(), "\003", StandardOpenOption.APPEND);
+            await("the end of all three processes")
+                    .pollInterval(Duration.ofSeconds(2))
+                    .until(() -> !cmd("tasklist").contains("java"));
+            assertThat(text(home)).doesNotContain("Exception", "ERROR");
         } finally {
             System.out.println(internet.transcript());
         }
