@@ -93,19 +93,23 @@ public final class HardwareReport implements AutoCloseable {
                                 100 * share,
                                 100 * Fingerprints.LIMIT)));
         Optional.ofNullable(shard.stats())
-                .filter(stats -> stats.times().measured())
-                .ifPresent(stats -> lines.add(describeSpeed(stats)));
+                .flatMap(HardwareReport::describeSpeed)
+                .ifPresent(lines::add);
         return lines;
     }
 
-    private static String describeSpeed(StageStats stats) {
+    private static Optional<String> describeSpeed(StageStats stats) {
         StageTimes times = stats.times();
+        if (times == null || !times.measured()) {
+            return Optional.empty();
+        }
         String prefill =
                 stats.rowsComputed() - stats.batches() < MIN_PROMPT_ROWS
                         ? "unknown before %d tokens of prompts".formatted(MIN_PROMPT_ROWS)
                         : rowsPerSecond(times, times.maxRows()) + " tokens/s";
-        return "  speed of these layers: decode %d tokens/s, prefill %s"
-                .formatted(rowsPerSecond(times, 1), prefill);
+        return Optional.of(
+                "  speed of these layers: decode %d tokens/s, prefill %s"
+                        .formatted(rowsPerSecond(times, 1), prefill));
     }
 
     private static long rowsPerSecond(StageTimes times, int rows) {
