@@ -102,18 +102,7 @@ class WindowsIT {
     void aWindowsPcFoundsAPoolThatSurvivesBeingKilled() throws Exception {
         Machine linux = internet.addNeighbour(pc, "linux");
         try (WholeModel whole = new WholeModel(Distribution.bundledModel(), scratch)) {
-            pc.start(
-                    Path.of(System.getProperty("java.home"), "bin/jwebserver"),
-                    "-p",
-                    MIRROR_PORT,
-                    "-d",
-                    ARCHIVES);
-            unpackDistribution(wine.resolve("files/My Sahkar"));
-            Files.copy(
-                    Distribution.bundledModel(),
-                    wine.resolve("files/R&D tiny.gguf"),
-                    StandardCopyOption.REPLACE_EXISTING);
-            pc.run(wine.resolve("windows"), "--reset");
+            setUpFounder();
             refuseToDownloadUnderSmartAppControl();
 
             String limits = LIMITS + " --disk 3500K"; // too little for the whole model
@@ -163,6 +152,21 @@ class WindowsIT {
         } finally {
             System.out.println(internet.transcript());
         }
+    }
+
+    private void setUpFounder() throws IOException {
+        pc.start(
+                Path.of(System.getProperty("java.home"), "bin/jwebserver"),
+                "-p",
+                MIRROR_PORT,
+                "-d",
+                ARCHIVES);
+        unpackDistribution(wine.resolve("files/My Sahkar"));
+        Files.copy(
+                Distribution.bundledModel(),
+                wine.resolve("files/R&D tiny.gguf"),
+                StandardCopyOption.REPLACE_EXISTING);
+        pc.run(wine.resolve("windows"), "--reset");
     }
 
     private void refuseToDownloadUnderSmartAppControl() throws IOException {
