@@ -138,7 +138,7 @@ class GpuFallbackIT {
                             "memory: GPU",
                             "% from the CPU; the limit is 20 %",
                             "tokens/s, prefill unknown")
-                    .doesNotContain(scratch.toString(), "127.0.0.1");
+                    .doesNotContain(scratch.toString(), "127.0.0.1", "of sahkar-tiny");
             worker.kill();
 
             FileTime modified = Files.getLastModifiedTime(cuda);

@@ -24,6 +24,10 @@ final class BugReport {
     private static final Pattern FOLDERS =
             Pattern.compile("(?<![\\w.])(?:[A-Za-z]:)?[/\\\\]++(?:[^/\\\\:;\\n]++[/\\\\])++");
 
+    /** A model's name, which self-tests and the errors of shards give after the layers. */
+    private static final Pattern MODEL_NAME =
+            Pattern.compile("(layers? \\d+(?: to \\d+)? of )[\\w.+-]*\\w");
+
     private BugReport() {}
 
     /**
@@ -32,7 +36,7 @@ final class BugReport {
      * @param llama see {@link SpeedReport#print}
      */
     static void print(Path workerFolder, @Nullable Path llama, Consumer<String> terminal) {
-        Consumer<String> output = line -> terminal.accept("  " + withoutFolders(line));
+        Consumer<String> output = line -> terminal.accept("  " + withoutNames(line));
         terminal.accept("Hardware report; please paste it into a bug report:");
         output.accept(
                 "sahkar %s, Java %s, %s %s %s, %s of RAM"
@@ -62,7 +66,7 @@ final class BugReport {
         SpeedReport.print(llama, output);
     }
 
-    static String withoutFolders(String line) {
-        return FOLDERS.matcher(line).replaceAll(".../");
+    static String withoutNames(String line) {
+        return MODEL_NAME.matcher(FOLDERS.matcher(line).replaceAll(".../")).replaceAll("$1a model");
     }
 }
