@@ -49,7 +49,7 @@ record StandInGpu(Path release, Backend backend) {
         FAIL_TO_START,
         WRONG_VALUES,
         NAN_IN_LAYERS,
-        /** It computes, correctly if CUDA is told to keep activations at eight bits. */
+        /** Results are correct only if {@code GGML_CUDA_MMQ_PREC} selects 8-bit activations. */
         FP4_ROUNDING,
         /** It computes, correctly in batches below 32 rows. */
         WRONG_IN_PROMPTS

@@ -59,7 +59,11 @@ final class BackendProbe {
 
     private static final Pattern CAUSE =
             Pattern.compile("(?i)error|exception|\\.(c|cpp|cu|m):\\d+: ");
-    static final Pattern OUT_OF_MEMORY = Pattern.compile("(?i)out ?of ?\\w* ?memory");
+
+    /** llama.cpp reports the cause of a failure only as text. */
+    static final Pattern OUT_OF_MEMORY =
+            Pattern.compile("(?i)(failed|unable) to allocate|out ?of ?\\w* ?memory");
+
     private static final int ROWS = 32;
     private static final int ALL_LAYERS = 999;
     private static final RandomModel MODEL =

@@ -64,7 +64,7 @@ public final class CrashMarker {
         }
     }
 
-    /** Call once the load has returned, or the worker is told to stop. */
+    /** Call when the load returns, or when a shutdown is requested. */
     public void delete() {
         try {
             Files.deleteIfExists(file);

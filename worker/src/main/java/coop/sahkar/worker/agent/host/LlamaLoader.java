@@ -32,7 +32,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,10 +46,6 @@ public final class LlamaLoader implements StageLoader {
 
     /** The part of a plan's GPU memory that the next attempt may use. */
     private static final double RETRY_FRACTION = 0.75;
-
-    /** llama.cpp reports the cause of a failed load only as text. */
-    private static final Pattern OUT_OF_MEMORY =
-            Pattern.compile("(failed|unable) to allocate|out of memory|OutOfDeviceMemory");
 
     private final LlamaLibrary library;
     private final GpuAllocator gpus;
@@ -252,7 +247,7 @@ public final class LlamaLoader implements StageLoader {
             if (check.isCancelled()) {
                 throw new StageException(failure);
             }
-            if (!OUT_OF_MEMORY.matcher(failure).find()) {
+            if (!BackendProbe.OUT_OF_MEMORY.matcher(failure).find()) {
                 return loadAfterGpuFailure(request, check, opener, failure);
             }
             LOG.warn("The GPU has less free memory than it reported; offloading less");

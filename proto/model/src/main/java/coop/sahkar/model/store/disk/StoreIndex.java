@@ -271,7 +271,7 @@ final class StoreIndex {
      * another copy.
      */
     synchronized List<StoredKey> evictUnwanted(long bytes) {
-        return evictUnwanted(key -> !lastCopies.contains(key), bytes);
+        return bytes > 0 ? evictUnwanted(key -> !lastCopies.contains(key), bytes) : List.of();
     }
 
     private List<StoredKey> evictUnwanted(Predicate<StoredKey> filter, long bytes) {
