@@ -109,6 +109,12 @@ public final class Limits {
     /** Characters of a text in a logit bias, or of a DRY sequence breaker. */
     public static final int MAX_SAMPLER_TEXT_CHARS = 256;
 
+    /** Characters of a reasoning budget's message, or of one of its tags. */
+    public static final int MAX_REASONING_BUDGET_TEXT_CHARS = 1024;
+
+    /** End tags of a reasoning budget. */
+    public static final int MAX_REASONING_END_TAGS = 16;
+
     /** DRY sequence breakers of one request. */
     public static final int MAX_DRY_BREAKERS = 128;
 
