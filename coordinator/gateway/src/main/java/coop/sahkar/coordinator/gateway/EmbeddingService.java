@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
@@ -85,6 +88,7 @@ final class EmbeddingService extends JsonService {
             String name = ollama ? OllamaService.modelName(fields) : fields.text("model", "");
             String legacyField = ollama ? "prompt" : "content";
             boolean llama = format == Format.LLAMA || (!ollama && fields.has(legacyField));
+            List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.EMBEDDINGS);
             if (format != Format.OLLAMA && !fields.has("input")) {
                 fields.object().set("input", fields.get(legacyField));
             }
@@ -92,16 +96,18 @@ final class EmbeddingService extends JsonService {
                 return ollamaResponse(new EmbeddingBatch.Result(List.of(), model(fields), 0), name);
             }
             boolean base64 = EmbeddingRequest.base64(fields.text("encoding_format"));
-            return start(
-                    fields,
-                    RequestIds.of(context),
-                    Callers.of(context),
-                    ollama
-                            ? result -> ollamaResponse(result, name)
-                            : llama
-                                    ? EmbeddingService::llamaResponse
-                                    : result -> openAiResponse(result, base64),
-                    ollama ? OllamaErrors::response : OpenAiErrors::response);
+            HttpResponse response =
+                    start(
+                            fields,
+                            RequestIds.of(context),
+                            Callers.of(context),
+                            ollama
+                                    ? result -> ollamaResponse(result, name)
+                                    : llama
+                                            ? EmbeddingService::llamaResponse
+                                            : result -> openAiResponse(result, base64),
+                            ollama ? OllamaErrors::response : OpenAiErrors::response);
+            return CompletionHeaders.withAdjusted(response, adjusted);
         } catch (InvalidRequestException refused) {
             return ollama
                     ? OllamaErrors.response(refused.problem())

@@ -85,7 +85,7 @@ class RerankTest {
                 "\"query\":\"a\",\"documents\":[]             | documents",
                 "\"query\":\"a\",\"documents\":[1]            | documents[0]",
                 "\"query\":\"a\",\"documents\":[{\"b\":1}]    | documents[0]",
-                "\"query\":\"a\",\"documents\":[\"b\"],\"top_n\":0 | top_n",
+                "\"query\":\"a\",\"documents\":[\"b\"],\"top_n\":-1 | top_n",
             })
     void oneBadFieldIsNamed(String fields, String param) {
         Caller.Reply reply = rerank("/v1/rerank", fields);

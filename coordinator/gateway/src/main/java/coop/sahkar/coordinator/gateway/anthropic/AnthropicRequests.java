@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -7,9 +10,7 @@ import coop.sahkar.coordinator.gateway.request.AssistantPrefill;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ResponseFormat;
-import coop.sahkar.coordinator.gateway.request.SamplingReader;
 import coop.sahkar.proto.Problem;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -24,10 +25,6 @@ import tools.jackson.databind.node.ObjectNode;
 final class AnthropicRequests {
     private static final List<String> COPIED_FIELDS = List.of("model", "stream", "metadata");
 
-    /** Fields that are accepted but have no effect. */
-    private static final List<String> IGNORED_FIELDS =
-            List.of("context_management", "service_tier", "speed", "inference_geo");
-
     private AnthropicRequests() {}
 
     /**
@@ -36,17 +33,11 @@ final class AnthropicRequests {
      * @throws InvalidRequestException for the first error found
      */
     static OpenAiRequest read(JsonFields fields, String requestId, long randomSeed) {
-        for (String name : List.of("mcp_servers", "container")) {
-            JsonNode value = fields.get(name);
-            if (value != null && !(value.isArray() && value.isEmpty())) {
-                throw new InvalidRequestException(name, name + " is not supported; leave it out.");
-            }
-        }
-        List<String> adjusted =
-                new ArrayList<>(IGNORED_FIELDS.stream().filter(fields::has).toList());
+        SharedParameters.mergeExtraParams(fields);
+        List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.MESSAGES);
         ObjectNode chat = Json.object();
         fields.copy(COPIED_FIELDS, chat);
-        fields.copy(SamplingReader.NAMES, chat);
+        SharedParameters.copy(fields, chat);
         fields.integer("max_tokens", 1, Integer.MAX_VALUE)
                 .ifPresent(maxTokens -> chat.put("max_tokens", maxTokens));
         writeStops(fields.get("stop_sequences"), chat);

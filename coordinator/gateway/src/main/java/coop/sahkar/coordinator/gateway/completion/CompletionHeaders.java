@@ -56,7 +56,7 @@ public final class CompletionHeaders {
     }
 
     /** Adds the {@link #ADJUSTED} header for the given parameters, if there are any. */
-    static HttpResponse withAdjusted(HttpResponse response, List<String> parameters) {
+    public static HttpResponse withAdjusted(HttpResponse response, List<String> parameters) {
         return parameters.isEmpty()
                 ? response
                 : response.mapHeaders(

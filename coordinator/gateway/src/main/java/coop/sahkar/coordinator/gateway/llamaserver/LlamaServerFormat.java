@@ -75,7 +75,7 @@ final class LlamaServerFormat implements ApiFormat {
 
     @Override
     public boolean hasMultiplePrompts() {
-        return multipleChoices;
+        return !request.prompts().others().isEmpty();
     }
 
     @Override

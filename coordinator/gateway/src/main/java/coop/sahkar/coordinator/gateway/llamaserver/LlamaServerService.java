@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.llamaserver;
 
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -14,9 +16,7 @@ import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
-import coop.sahkar.coordinator.gateway.request.GuidedDecoding;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
-import coop.sahkar.coordinator.gateway.request.SamplingReader;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.ModelStatus;
@@ -37,10 +37,10 @@ public final class LlamaServerService extends JsonService {
                     "model",
                     "prompt",
                     "stream",
-                    "json_schema",
-                    "stop",
+                    "n",
+                    "n_cmpl",
                     "n_probs",
-                    "n_predict",
+                    "logprobs",
                     "return_progress");
 
     private final RandomGenerator random = new SecureRandom();
@@ -61,13 +61,17 @@ public final class LlamaServerService extends JsonService {
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
             boolean infill = ApiPaths.canonical(context.path()).equals(ApiPaths.INFILL);
+            List<String> adjusted =
+                    UnsupportedParameters.check(
+                            fields, infill ? Endpoint.INFILL : Endpoint.LLAMA_COMPLETION);
             OpenAiRequest parsed =
                     OpenAiRequest.validated(
                             new JsonFields(toOpenAi(fields, infill)),
                             false,
                             RequestIds.of(context),
                             random.nextLong(1, Long.MAX_VALUE));
-            OpenAiRequest request = dispatcher.aliases().select(parsed, Callers.of(context));
+            OpenAiRequest request =
+                    dispatcher.aliases().select(parsed.withAdjusted(adjusted), Callers.of(context));
             LlamaServerFormat format = new LlamaServerFormat(request, fields, pool.time());
             return dispatcher.start(request, format, Callers.of(context));
         } catch (InvalidRequestException invalid) {
@@ -85,9 +89,7 @@ public final class LlamaServerService extends JsonService {
             translated.put(FillInMiddle.COMPLETION_PREFIX_FIELD, fields.text("prompt", ""));
             translated.set(FillInMiddle.FILES_FIELD, fields.get(FillInMiddle.FILES_FIELD));
         }
-        fields.copy(SamplingReader.NAMES, translated);
-        fields.copy(UnsupportedParameters.NAMES, translated);
-        fields.copy(GuidedDecoding.fieldNames(), translated);
+        SharedParameters.copy(fields, translated);
         return translated;
     }
 

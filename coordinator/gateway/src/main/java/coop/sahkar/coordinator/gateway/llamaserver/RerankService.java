@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.llamaserver;
 
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -80,8 +83,8 @@ public final class RerankService extends JsonService {
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
             boolean teiFormat = fields.has("texts");
-            int topN =
-                    (int) fields.integer("top_n", 1, Integer.MAX_VALUE).orElse(Integer.MAX_VALUE);
+            long requested = fields.integer("top_n", 0, Integer.MAX_VALUE).orElse(0);
+            int topN = requested == 0 ? Integer.MAX_VALUE : (int) requested;
             List<String> echoed =
                     fields.flag(teiFormat ? "return_text" : "return_documents")
                             ? readDocuments(fields.get(teiFormat ? "texts" : "documents"))
@@ -113,6 +116,7 @@ public final class RerankService extends JsonService {
             Caller caller,
             Function<EmbeddingBatch.Result, HttpResponse> formatResult,
             Function<Problem, HttpResponse> formatError) {
+        List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.RERANK);
         ModelResolver models = dispatcher.runner().models();
         String model =
                 models.resolveFixed(fields.text("model", ""), task -> task != ModelTask.EMBEDDING);
@@ -126,6 +130,9 @@ public final class RerankService extends JsonService {
         String instruction = fields.text("instruction", DEFAULT_INSTRUCTION);
         InputLimits limits = InputLimits.read(fields, false);
         boolean encoder = models.isEncoder(model);
+        if (encoder && fields.has("instruction")) {
+            adjusted.add("instruction");
+        }
         Function<List<String>, HttpResponse> score =
                 texts -> {
                     List<GenerateRequest> requests =
@@ -142,8 +149,14 @@ public final class RerankService extends JsonService {
                                                             requestId))
                                             .toList();
                     validate(requests, field);
-                    return dispatcher.startEmbeddings(
-                            requests, extractor(field, encoder), caller, formatResult, formatError);
+                    return CompletionHeaders.withAdjusted(
+                            dispatcher.startEmbeddings(
+                                    requests,
+                                    extractor(field, encoder),
+                                    caller,
+                                    formatResult,
+                                    formatError),
+                            adjusted);
                 };
         return encoder
                 ? score.apply(documents)

@@ -1,5 +1,10 @@
 package coop.sahkar.coordinator.gateway.llamaserver;
 
+import java.util.List;
+import coop.sahkar.coordinator.gateway.request.AssistantPrefill;
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
@@ -96,6 +101,7 @@ public final class TokenizerService extends JsonService {
     private CompletableFuture<HttpResponse> tokenize(
             ServiceRequestContext context, JsonFields fields) {
         String model = fields.text("model", "");
+        List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.TOKENIZE);
         boolean llamaFormat = fields.has("content");
         boolean pieces = fields.flag("with_pieces") || fields.flag("return_token_strs");
         TokenizeRequest.Builder request =
@@ -103,11 +109,7 @@ public final class TokenizerService extends JsonService {
                         .setWithPieces(pieces)
                         .setWithText(operation == Operation.APPLY_TEMPLATE);
         if (fields.has("messages") || operation == Operation.APPLY_TEMPLATE) {
-            Chat.Builder chat =
-                    new ChatReader(new HistoryRepairs()).read(fields.get("messages")).toBuilder();
-            TemplateKwargs.apply(fields, chat);
-            request.setChat(chat.addAllTools(ToolReader.read(fields).toWire()))
-                    .setWithoutAnswer(!fields.flag("add_generation_prompt", true));
+            readChat(fields, request, adjusted);
         } else {
             String text = fields.text(llamaFormat ? "content" : "prompt");
             if (text == null) {
@@ -129,7 +131,24 @@ public final class TokenizerService extends JsonService {
                 .thenApply(reply ->
                         reply.hasProblem()
                                 ? errorResponse(Wire.fromWire(reply.getProblem()))
-                                : Json.response(200, tokenizeJson(reply, llamaFormat, model)));
+                                : Json.response(200, tokenizeJson(reply, llamaFormat, model)))
+                .thenApply(response -> CompletionHeaders.withAdjusted(response, adjusted));
+    }
+
+    private static void readChat(
+            JsonFields fields, TokenizeRequest.Builder request, List<String> adjusted) {
+        HistoryRepairs repairs = new HistoryRepairs();
+        Chat.Builder chat = new ChatReader(repairs).read(fields.get("messages")).toBuilder();
+        if (repairs.anyRepaired()) {
+            adjusted.add("messages");
+        }
+        if (fields.flag("add_special_tokens")) { // the chat template adds those that it needs
+            adjusted.add("add_special_tokens");
+        }
+        TemplateKwargs.apply(fields, chat);
+        chat.setContinuesLast(AssistantPrefill.isRequested(fields));
+        request.setChat(chat.addAllTools(ToolReader.read(fields).toWire()))
+                .setWithoutAnswer(!fields.flag("add_generation_prompt", true));
     }
 
     private ObjectNode tokenizeJson(TokenizeReply reply, boolean llamaFormat, String model) {

@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
+import java.util.Objects;
+import java.util.ArrayList;
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -53,7 +57,12 @@ final class OllamaRequests {
      */
     static OpenAiRequest read(
             JsonFields fields, boolean chat, String model, String requestId, long randomSeed) {
-        rejectIfSet(fields, "template", "context", "logprobs", "top_logprobs");
+        rejectIfSet(fields, "template", "context");
+        JsonFields options =
+                Objects.requireNonNullElse(fields.nested("options"), new JsonFields(Json.object()));
+        List<String> adjusted =
+                new ArrayList<>(UnsupportedParameters.check(fields, Endpoint.OLLAMA));
+        adjusted.addAll(UnsupportedParameters.check(options, Endpoint.OLLAMA, "options."));
         String suffix = chat ? null : fields.text(FillInMiddle.SUFFIX_FIELD);
         if (!chat) {
             rejectIfSet(fields, "tools");
@@ -79,7 +88,7 @@ final class OllamaRequests {
             translated.set("tools", fields.get("tools"));
         }
         writeThinking(fields.get("think"), translated);
-        writeOptions(fields.nested("options"), translated);
+        writeOptions(options, translated);
         writeFormat(fields.get("format"), translated);
         AssistantPrefill.enableIfPresent(translated);
         return OpenAiRequest.validated(
@@ -89,6 +98,7 @@ final class OllamaRequests {
                         randomSeed,
                         allowsTruncation(fields))
                 .withKeepAlive(KeepAlive.millis(fields))
+                .withAdjusted(adjusted)
                 .withAdjusted(fields.repaired())
                 .withAdjusted(repairs.anyRepaired() ? List.of("messages") : List.of());
     }
@@ -180,12 +190,9 @@ final class OllamaRequests {
         return messages;
     }
 
-    private static void writeOptions(@Nullable JsonFields given, ObjectNode translated) {
-        JsonFields options = given == null ? new JsonFields(Json.object()) : given;
-        UnsupportedParameters.rejectSamplers(options, "options.");
+    private static void writeOptions(JsonFields options, ObjectNode translated) {
         DEFAULTS.forEach(translated::put);
-        options.copy(SamplingReader.NAMES, translated);
-        options.copy(List.of("stop"), translated);
+        SharedParameters.copy(options, translated);
         if (SamplingReader.PENALTY_WINDOW.stream().noneMatch(options::has)) {
             translated.put("repeat_last_n", 64);
         }

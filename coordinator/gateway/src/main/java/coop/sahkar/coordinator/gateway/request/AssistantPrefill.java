@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import java.util.List;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.proto.CallSyntax;
@@ -19,6 +21,11 @@ public final class AssistantPrefill {
 
     /** The per-message flag of Mistral and DeepSeek. */
     private static final String MESSAGE_FIELD = "prefix";
+
+    private static final String GENERATION_PROMPT = "add_generation_prompt";
+
+    /** The fields that other API dialects pass on. */
+    static final List<String> NAMES = List.of(FIELD, GENERATION_PROMPT);
 
     private AssistantPrefill() {}
 
@@ -44,19 +51,29 @@ public final class AssistantPrefill {
         }
     }
 
+    /** Returns true if the request asks to continue its last message. */
+    public static boolean isRequested(JsonFields fields) {
+        JsonNode messages = fields.object().path("messages");
+        // llama-server also takes the name of the part to continue.
+        return Json.stringNode("content").equals(fields.get(FIELD))
+                || fields.flag(FIELD)
+                || messages.path(messages.size() - 1).path(MESSAGE_FIELD).asBoolean(false);
+    }
+
     /**
-     * Returns true if the request asks to continue its last message.
+     * Returns true if the generation continues the request's last message.
      *
      * @param grammar the grammar that constrains the response
      * @throws InvalidRequestException if the message cannot be continued
      */
     static boolean read(JsonFields fields, Chat chat, String grammar) {
-        JsonNode messages = fields.get("messages");
-        if (!fields.flag(FIELD)
-                && (messages == null
-                        || !messages.path(messages.size() - 1)
-                                .path(MESSAGE_FIELD)
-                                .asBoolean(false))) {
+        if (!isRequested(fields)) {
+            if (!fields.flag(GENERATION_PROMPT, true)) {
+                throw new InvalidRequestException(
+                        GENERATION_PROMPT,
+                        "%s can be false only with %s; set that, or leave it out."
+                                .formatted(GENERATION_PROMPT, FIELD));
+            }
             return false;
         }
         ChatMessage last = chat.getMessages(chat.getMessagesCount() - 1);

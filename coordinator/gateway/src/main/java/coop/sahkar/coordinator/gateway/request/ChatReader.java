@@ -82,6 +82,8 @@ public final class ChatReader {
         }
         if (role.equals(TOOL)) {
             message.setCallId(object.path("tool_call_id").asString(""));
+        } else if (!object.path("name").asString("").isEmpty()) {
+            repairs.markRepaired(); // the chat template does not get the participant's name
         }
         // Typed clients leave out the empty content of a tool or of the assistant.
         if (fields.has("content") || !(role.equals(TOOL) || role.equals(ASSISTANT))) {

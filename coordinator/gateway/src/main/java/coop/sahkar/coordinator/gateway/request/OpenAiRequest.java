@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -44,6 +45,10 @@ public record OpenAiRequest(
         List<String> adjusted,
         Prompts prompts,
         boolean progress) {
+
+    /** The names of the output limit; the first one present counts. */
+    static final List<String> MAX_TOKENS =
+            List.of("max_completion_tokens", "n_predict", "max_tokens");
 
     private static final ToolReader.Tools NO_TOOLS =
             new ToolReader.Tools(List.of(), List.of(), true);
@@ -123,7 +128,8 @@ public record OpenAiRequest(
 
     /** Returns a copy that reports only those adjusted parameters that the client sent. */
     public OpenAiRequest filterAdjusted(Predicate<String> sent) {
-        return with(generate, adjusted.stream().filter(sent).distinct().toList(), prompts);
+        Predicate<String> parentSent = path -> sent.test(path.split("\\.", 2)[0]);
+        return with(generate, adjusted.stream().filter(parentSent).distinct().toList(), prompts);
     }
 
     /**
@@ -194,7 +200,8 @@ public record OpenAiRequest(
     private static OpenAiRequest read(
             JsonFields fields, boolean chat, String requestId, long randomSeed) {
         String model = fields.text("model", "");
-        List<String> adjustedFields = UnsupportedParameters.check(fields, chat);
+        List<String> adjustedFields =
+                UnsupportedParameters.check(fields, chat ? Endpoint.CHAT : Endpoint.COMPLETIONS);
         adjustedFields.addAll(fields.repaired());
         GenerateRequest.Builder generate =
                 GenerateRequest.newBuilder().setModel(model).setRequestId(requestId);
@@ -232,25 +239,33 @@ public record OpenAiRequest(
         readStop(fields.get("stop"), generate);
         checkIgnoredFields(fields);
         boolean stream = fields.flag("stream");
-        int choices = (int) fields.integer("n", 1, GatewayLimits.MAX_CHOICES).orElse(1);
-        if (prompts.size() > 1 && choices > 1) {
-            throw new InvalidRequestException("n", "n must be 1 where there are several prompts.");
-        }
+        int choices = choices(fields, prompts.size());
         return new OpenAiRequest(
                 generate.build(),
                 chat,
                 stream,
                 includeUsage(fields),
-                Math.max(choices, prompts.size()),
+                choices,
                 tools.rules(),
                 adjustedFields,
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"));
     }
 
+    /** Returns the number of completions, which is one per prompt if there are several. */
+    private static int choices(JsonFields fields, int promptCount) {
+        String name = fields.firstPresent(List.of("n_cmpl", "n"));
+        int choices = (int) fields.integer(name, 1, GatewayLimits.MAX_CHOICES).orElse(1);
+        if (promptCount > 1 && choices > 1) {
+            throw new InvalidRequestException(
+                    name, name + " must be 1 where there are several prompts.");
+        }
+        return Math.max(choices, promptCount);
+    }
+
     /** Returns 0 for no logprobs, or n for the sampled token's plus the top n - 1. */
     private static int logprobCount(JsonFields fields, boolean chat) {
-        if (!chat && fields.has("n_probs")) { // llama-server's field
+        if (fields.has("n_probs") && !(chat && fields.flag("logprobs"))) { // llama-server's field
             long topCount = fields.integer("n_probs", 0, Limits.MAX_TOP_CHANCES).orElse(0);
             return topCount == 0 ? 0 : 1 + (int) topCount;
         }
@@ -289,9 +304,7 @@ public record OpenAiRequest(
      * tokens, one is generated and then suppressed.
      */
     private static int maxTokens(JsonFields fields, boolean chat) {
-        String newer = "max_completion_tokens";
-        String older = fields.has("n_predict") ? "n_predict" : "max_tokens"; // llama-server's field
-        String name = fields.has(newer) ? newer : older;
+        String name = fields.firstPresent(MAX_TOKENS);
         long requested =
                 fields.integer(name, name.equals("n_predict") ? -2 : -1, Integer.MAX_VALUE)
                         .orElse(-1);

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -59,7 +60,13 @@ public record Prompts(
 
     private static Consumer<GenerateRequest.Builder> readOne(JsonNode prompt, String path) {
         if (!prompt.isArray()) {
-            boolean wrapped = prompt.has(PROMPT_STRING_FIELD) && !prompt.has("multimodal_data");
+            if (prompt.hasNonNull("multimodal_data")
+                    && !prompt.get("multimodal_data").equals(Json.array())) {
+                throw new InvalidRequestException(
+                        path + ".multimodal_data",
+                        path + ".multimodal_data is not supported; send images in a chat.");
+            }
+            boolean wrapped = prompt.has(PROMPT_STRING_FIELD);
             String text = JsonFields.text(wrapped ? prompt.get(PROMPT_STRING_FIELD) : prompt, path);
             return request -> request.setPrompt(text);
         }
@@ -99,7 +106,7 @@ public record Prompts(
 
     /** A caller that only scores a text sends {@code max_tokens: 0}. */
     private static boolean isPromptOnly(JsonFields fields) {
-        JsonNode maxTokens = fields.get("max_tokens");
+        JsonNode maxTokens = fields.get(fields.firstPresent(OpenAiRequest.MAX_TOKENS));
         return maxTokens != null && maxTokens.isIntegralNumber() && maxTokens.asLong(1) == 0;
     }
 

@@ -69,6 +69,9 @@ public final class ResponseFormat {
             return guided.getFirst().grammar();
         }
         JsonNode schema = fields.get("json_schema");
+        if (schema != null && fields.object().path(FIELD).size() > 1) {
+            adjusted.add(FIELD); // it has more than a type, but json_schema takes precedence
+        }
         return schema == null
                 ? read(fields.nested(FIELD), adjusted)
                 : GuidedDecoding.schemaGrammar(schema, "json_schema");

@@ -35,7 +35,7 @@ public final class SamplingReader {
     private static final List<String> MIN_TOKENS = List.of("min_tokens", "min_length");
     private static final String STOP_TOKENS = "stop_token_ids";
 
-    /** Every known sampling parameter, supported or not. Other API dialects pass all of them on. */
+    /** Every supported sampling parameter. Other API dialects pass all of them on. */
     public static final List<String> NAMES =
             Stream.of(
                             List.of("temperature", "do_sample", "top_k", "top_p", "min_p"),
@@ -48,8 +48,7 @@ public final class SamplingReader {
                             MIN_TOKENS,
                             ExtendedSamplingReader.NAMES,
                             LogitBiasReader.NAMES,
-                            SamplerOrder.NAMES,
-                            UnsupportedParameters.SAMPLER_NAMES)
+                            SamplerOrder.NAMES)
                     .flatMap(List::stream)
                     .toList();
 

@@ -18,6 +18,11 @@ public final class TemplateKwargs {
     /** Templates use one of these names for the reasoning switch. */
     private static final List<String> THINKING_VARIABLES = List.of(ENABLE_THINKING, "thinking");
 
+    private static final String KWARGS = "chat_template_kwargs";
+
+    /** The fields that other API dialects pass on. */
+    static final List<String> NAMES = List.of(EFFORT, ENABLE_THINKING, KWARGS);
+
     private TemplateKwargs() {}
 
     /**
@@ -44,7 +49,7 @@ public final class TemplateKwargs {
             THINKING_VARIABLES.forEach(
                     name -> chat.putTemplateValues(name, Boolean.toString(enabled)));
         }
-        JsonFields kwargs = fields.nested("chat_template_kwargs");
+        JsonFields kwargs = fields.nested(KWARGS);
         if (kwargs != null) {
             kwargs.object()
                     .properties()

@@ -1,198 +1,258 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.CHAT;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.COMPLETIONS;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.EMBEDDINGS;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.INFILL;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.LLAMA_COMPLETION;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.MESSAGES;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.OLLAMA;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.RERANK;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.RESPONSES;
+import static coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint.TOKENIZE;
+
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
 
 /**
- * Well-known request parameters that the gateway does not support. Each is rejected by name unless
- * its value is neutral, because ignoring it would silently change the result. Mere hints about
- * reasoning effort, verbosity or storage are accepted, since many clients send them by default.
+ * Well-known request parameters that the gateway does not apply. Unless its value is neutral, each
+ * is rejected by name if ignoring it would change the meaning of the response, and reported as
+ * adjusted otherwise. A parameter that cannot change a response, such as {@code id_slot}, has no
+ * row.
  */
 public final class UnsupportedParameters {
-    /**
-     * One parameter.
-     *
-     * @param name its name in the request
-     * @param isNeutral tests whether a value leaves the behavior unchanged
-     */
-    private record Parameter(String name, Predicate<JsonNode> isNeutral) {
-        boolean isActiveIn(JsonFields fields) {
-            JsonNode value = fields.get(name);
-            return value != null && !isNeutral.test(value);
-        }
+    /** The endpoints whose parameters differ. */
+    public enum Endpoint {
+        CHAT,
+        COMPLETIONS,
+        LLAMA_COMPLETION,
+        INFILL,
+        RESPONSES,
+        MESSAGES,
+        OLLAMA,
+        EMBEDDINGS,
+        RERANK,
+        TOKENIZE
     }
 
-    /** OpenAI, vLLM and llama-server parameters that would change the output of either endpoint. */
-    private static final List<Parameter> COMMON =
-            List.of(
-                    new Parameter("best_of", UnsupportedParameters::isOne),
-                    new Parameter("use_beam_search", UnsupportedParameters::isFalse),
-                    new Parameter("prompt_logprobs", UnsupportedParameters::never),
-                    new Parameter("truncate_prompt_tokens", UnsupportedParameters::never),
-                    new Parameter("include_stop_str_in_output", UnsupportedParameters::isFalse),
-                    new Parameter("post_sampling_probs", UnsupportedParameters::isFalse),
-                    new Parameter("bad_words", UnsupportedParameters::isEmpty));
-
     /**
-     * Samplers of llama-server, KoboldCpp, vLLM and text-generation-webui. Mirostat and adaptive-p
-     * keep state between tokens, which a replacement tail would not have; the others are not
-     * implemented.
+     * Parameters that are treated alike.
+     *
+     * @param isNeutral tests whether a value leaves the behavior unchanged; null always does
+     * @param paths their names; {@code a.b} is a field of the object {@code a}, or of any object in
+     *     the array {@code a}
      */
-    private static final List<Parameter> SAMPLERS =
+    private record Row(
+            Set<Endpoint> endpoints, Predicate<JsonNode> isNeutral, List<String> paths) {}
+
+    private static final Set<Endpoint> RAW_PROMPT = Set.of(COMPLETIONS, LLAMA_COMPLETION, INFILL);
+    private static final Set<Endpoint> CHATS = Set.of(CHAT, RESPONSES, MESSAGES, OLLAMA);
+    private static final Set<Endpoint> GENERATION =
+            with(CHATS, COMPLETIONS, LLAMA_COMPLETION, INFILL);
+    private static final Set<Endpoint> TEMPLATED = with(CHATS, TOKENIZE);
+    private static final Set<Endpoint> ONE_CHOICE = Set.of(RESPONSES, MESSAGES, OLLAMA);
+    private static final Set<Endpoint> POOLING = Set.of(EMBEDDINGS, RERANK);
+    private static final Set<Endpoint> INFERENCE = with(GENERATION, EMBEDDINGS, RERANK);
+
+    private static final Predicate<JsonNode> NEVER = _ -> false;
+    private static final Predicate<JsonNode> TRUE = v -> v.isBoolean() && v.booleanValue();
+    private static final Predicate<JsonNode> OFF = UnsupportedParameters::isOff;
+    private static final Predicate<JsonNode> OFF_OR_ONE = OFF.or(number(1));
+    private static final Predicate<JsonNode> NOT_POSITIVE = v -> v.isNumber() && v.asDouble(1) <= 0;
+
+    private static final List<Row> REJECTED =
             List.of(
-                    new Parameter("mirostat", UnsupportedParameters::isZero),
-                    new Parameter("mirostat_mode", UnsupportedParameters::isZero),
-                    new Parameter("adaptive_target", v -> v.isNumber() && v.asDouble(1) <= 0),
-                    new Parameter("tfs", UnsupportedParameters::isZeroOrOne),
-                    new Parameter("tfs_z", UnsupportedParameters::isZeroOrOne),
-                    new Parameter("smoothing_factor", UnsupportedParameters::isZero),
-                    new Parameter("epsilon_cutoff", UnsupportedParameters::isZero),
-                    new Parameter("eta_cutoff", UnsupportedParameters::isZero),
-                    new Parameter("skew", UnsupportedParameters::isZero),
-                    new Parameter("penalty_alpha", UnsupportedParameters::isZero),
-                    new Parameter("no_repeat_ngram_size", UnsupportedParameters::isZero),
-                    new Parameter("encoder_repetition_penalty", UnsupportedParameters::isZeroOrOne),
-                    new Parameter("guidance_scale", UnsupportedParameters::isZeroOrOne),
-                    new Parameter("num_beams", UnsupportedParameters::isZeroOrOne),
-                    new Parameter("banned_strings", UnsupportedParameters::isBlank),
-                    new Parameter("banned_tokens", UnsupportedParameters::isBlank),
-                    new Parameter("allowed_token_ids", UnsupportedParameters::isEmpty),
-                    new Parameter("logits_processors", UnsupportedParameters::isEmpty));
+                    // Mirostat and adaptive-p keep state that a replacement tail would not have.
+                    row(GENERATION, OFF, "mirostat mirostat_mode"),
+                    row(GENERATION, NOT_POSITIVE, "adaptive_target"),
+                    // Other samplers of llama-server, KoboldCpp, vLLM and text-generation-webui.
+                    row(GENERATION, OFF, "smoothing_factor epsilon_cutoff eta_cutoff skew"),
+                    row(GENERATION, OFF, "penalty_alpha no_repeat_ngram_size use_beam_search"),
+                    row(GENERATION, OFF, "bad_words banned_strings banned_tokens"),
+                    row(GENERATION, OFF, "allowed_token_ids logits_processors watermarking"),
+                    row(GENERATION, OFF_OR_ONE, "tfs tfs_z encoder_repetition_penalty"),
+                    row(GENERATION, OFF_OR_ONE, "guidance_scale num_beams"),
+                    row(GENERATION, number(1), "best_of"),
+                    row(GENERATION, OFF, "grammar_lazy grammar_triggers structural_tag vllm_xargs"),
+                    // Stop conditions.
+                    row(GENERATION, OFF, "include_stop_str_in_output"),
+                    row(GENERATION, OFF, "repetition_detection.max_pattern_size"),
+                    row(with(CHATS, COMPLETIONS, LLAMA_COMPLETION), OFF, "n_indent"),
+                    // The model and its input.
+                    row(INFERENCE, UnsupportedParameters::hasNoAdapter, "lora"),
+                    row(GENERATION, NEVER, "truncate_prompt_tokens"),
+                    row(GENERATION, OFF, "prompt_embeds image_data"),
+                    row(with(TEMPLATED, RERANK), OFF, "chat_template"),
+                    row(TEMPLATED, OFF, "documents chat_template_kwargs.documents"),
+                    // Output that the caller would miss.
+                    row(GENERATION, NEVER, "prompt_logprobs"),
+                    row(GENERATION, OFF, "post_sampling_probs logprob_token_ids"),
+                    row(GENERATION, OFF, "return_token_ids return_tokens_as_token_ids"),
+                    row(with(CHATS, LLAMA_COMPLETION, INFILL), OFF, "echo"),
+                    row(ONE_CHOICE, number(1), "n n_cmpl"),
+                    row(ONE_CHOICE, OFF, "logprobs top_logprobs n_probs"),
+                    // OpenAI and Anthropic.
+                    row(GENERATION, OFF, "functions"),
+                    row(GENERATION, JsonNode::isString, "reasoning_effort verbosity service_tier"),
+                    row(GENERATION, JsonNode::isBoolean, "store"),
+                    row(Set.of(CHAT), oneOf("none", "auto"), "function_call"),
+                    row(Set.of(CHAT), NEVER, "audio web_search_options"),
+                    row(Set.of(CHAT), UnsupportedParameters::isTextOnly, "modalities"),
+                    row(RAW_PROMPT, OFF, "top_logprobs tools"),
+                    row(RAW_PROMPT, oneOf("none", "auto"), "tool_choice"),
+                    row(Set.of(RESPONSES), OFF, "background previous_input_messages"),
+                    row(Set.of(RESPONSES), NEVER, "conversation prompt response_format"),
+                    row(Set.of(RESPONSES), NEVER, "max_tokens max_completion_tokens"),
+                    row(Set.of(RESPONSES), oneOf("auto", "disabled"), "truncation"),
+                    row(Set.of(RESPONSES), UnsupportedParameters::omitsLogprobs, "include"),
+                    row(Set.of(RESPONSES), JsonNode::isObject, "reasoning"),
+                    row(Set.of(MESSAGES), OFF, "mcp_servers container"),
+                    // Embeddings and reranking.
+                    row(POOLING, TRUE, "add_special_tokens use_activation normalize"),
+                    row(POOLING, oneOf("right"), "truncation_side"),
+                    row(POOLING, oneOf("do_not_pad"), "padding"),
+                    row(Set.of(EMBEDDINGS), number(2), "embd_normalize"),
+                    row(Set.of(EMBEDDINGS), oneOf("float32"), "embed_dtype"),
+                    row(Set.of(EMBEDDINGS), oneOf("native", "little"), "endianness"),
+                    row(Set.of(EMBEDDINGS), OFF, "messages"),
+                    row(
+                            Set.of(RERANK),
+                            OFF,
+                            "max_tokens_per_query chat_template_kwargs raw_scores"),
+                    row(Set.of(RERANK), OFF, "documents.image documents.video"));
 
-    /** Variations of supported samplers. Presets send them routinely, so they are only reported. */
-    private static final List<Parameter> SAMPLER_VARIATIONS =
+    /** Hints, diagnostics, and variations that clients and presets send routinely. */
+    private static final List<Row> REPORTED =
             List.of(
-                    new Parameter("sampler_priority", UnsupportedParameters::isBlank),
-                    new Parameter("temperature_last", v -> !isFalse(v)),
-                    new Parameter("rep_pen_slope", UnsupportedParameters::isZeroOrOne),
-                    new Parameter("repetition_decay", UnsupportedParameters::isZero));
-
-    /** The sampling parameters that are refused or reported unless their value is neutral. */
-    static final List<String> SAMPLER_NAMES =
-            Stream.concat(SAMPLERS.stream(), SAMPLER_VARIATIONS.stream())
-                    .map(Parameter::name)
-                    .toList();
-
-    /** The parameters rejected by both chat and text completions. */
-    public static final List<String> NAMES = COMMON.stream().map(Parameter::name).toList();
-
-    private static final List<Parameter> CHAT =
-            List.of(
-                    new Parameter("functions", UnsupportedParameters::isEmpty),
-                    new Parameter("function_call", oneOf("none", "auto")),
-                    new Parameter("audio", UnsupportedParameters::never),
-                    new Parameter("modalities", UnsupportedParameters::isTextOnly),
-                    new Parameter("web_search_options", UnsupportedParameters::never));
-
-    private static final List<Parameter> COMPLETION =
-            List.of(
-                    new Parameter("top_logprobs", UnsupportedParameters::isZero),
-                    new Parameter("tools", UnsupportedParameters::isEmpty),
-                    new Parameter("tool_choice", oneOf("none", "auto")),
-                    new Parameter("functions", UnsupportedParameters::isEmpty));
-
-    private static final List<Parameter> RESPONSES =
-            List.of(
-                    new Parameter("background", UnsupportedParameters::isFalse),
-                    new Parameter("conversation", UnsupportedParameters::never),
-                    new Parameter("prompt", UnsupportedParameters::never),
-                    new Parameter("logprobs", UnsupportedParameters::isFalse),
-                    new Parameter("top_logprobs", UnsupportedParameters::isZero),
-                    new Parameter("n", UnsupportedParameters::isOne),
-                    new Parameter("max_tokens", UnsupportedParameters::never),
-                    new Parameter("max_completion_tokens", UnsupportedParameters::never),
-                    new Parameter("response_format", UnsupportedParameters::never),
-                    new Parameter("functions", UnsupportedParameters::isEmpty),
-                    new Parameter("truncation", oneOf("auto", "disabled")));
-
-    /** Parameters that are accepted and ignored if they have the right type. */
-    private static final List<Parameter> IGNORED =
-            List.of(
-                    new Parameter("reasoning_effort", JsonNode::isString),
-                    new Parameter("verbosity", JsonNode::isString),
-                    new Parameter("service_tier", JsonNode::isString),
-                    new Parameter("store", JsonNode::isBoolean));
-
-    private static final List<Parameter> RESPONSES_IGNORED =
-            List.of(
-                    new Parameter("include", UnsupportedParameters::omitsLogprobs),
-                    new Parameter("reasoning", JsonNode::isObject),
-                    new Parameter("service_tier", JsonNode::isString));
+                    row(Set.of(RESPONSES), NEVER, "include reasoning text.verbosity"),
+                    row(GENERATION, NEVER, "reasoning_effort verbosity service_tier"),
+                    row(Set.of(CHAT, COMPLETIONS), NEVER, "store"),
+                    row(Set.of(MESSAGES), NEVER, "context_management speed inference_geo"),
+                    row(Set.of(MESSAGES), NEVER, "enable_thinking"),
+                    // Sampling and stopping. llama.cpp's editor plugins always send n_indent.
+                    row(GENERATION, OFF, "sampler_priority repetition_decay"),
+                    row(GENERATION, TRUE, "temperature_last"),
+                    row(GENERATION, OFF_OR_ONE, "rep_pen_slope"),
+                    row(GENERATION, NOT_POSITIVE, "t_max_predict_ms"),
+                    row(Set.of(INFILL), OFF, "n_indent"),
+                    // The prompt.
+                    row(GENERATION, OFF, "n_keep n_discard num_keep"),
+                    row(RAW_PROMPT, TRUE, "add_special_tokens add_bos_token"),
+                    row(CHATS, OFF, "add_special_tokens"),
+                    row(TEMPLATED, OFF, "mm_processor_kwargs media_io_kwargs"),
+                    row(TEMPLATED, OFF, "messages.tools tools.defer_loading"),
+                    row(TEMPLATED, OFF, "chat_template_kwargs.tools"),
+                    row(TEMPLATED, TRUE, "chat_template_kwargs.add_generation_prompt"),
+                    row(Set.of(EMBEDDINGS), OFF, "input_type"),
+                    // The form of the output.
+                    row(GENERATION, TRUE, "skip_special_tokens"),
+                    row(GENERATION, OFF, "preserved_tokens guided_whitespace_pattern"),
+                    row(GENERATION, OFF, "structured_outputs.whitespace_pattern"),
+                    row(GENERATION, OFF, "structured_outputs.disable_any_whitespace"),
+                    row(CHATS, TRUE, "include_reasoning"),
+                    row(CHATS, OFF, "reasoning.exclude"),
+                    row(CHATS, oneOf("auto", "deepseek"), "reasoning_format"),
+                    row(CHATS, oneOf("summarized"), "thinking.display"),
+                    // Diagnostics.
+                    row(GENERATION, OFF, "verbose timings_per_token return_prompt_text"),
+                    row(GENERATION, OFF, "return_token_offsets return_weight_versions"),
+                    row(GENERATION, OFF, "stream_options.continuous_usage_stats"),
+                    row(Set.of(RESPONSES), OFF, "enable_response_messages"),
+                    row(ONE_CHOICE, OFF, "return_progress"),
+                    // Scheduling and caching.
+                    row(INFERENCE, OFF, "priority cache_salt"),
+                    row(GENERATION, TRUE, "cache_prompt"),
+                    row(GENERATION, OFF, "kv_transfer_params ec_transfer_params"));
 
     private UnsupportedParameters() {}
 
     /**
-     * Rejects the unsupported parameters of {@code /v1/responses}.
+     * Checks a request as the client sent it, before a translation can drop fields.
      *
-     * @return the names of the parameters that are accepted but ignored
-     * @throws InvalidRequestException naming the parameter
+     * @return the names of the parameters that are accepted but not applied
+     * @throws InvalidRequestException naming a rejected parameter
      */
-    public static List<String> checkResponses(JsonFields fields) {
-        reject(fields, RESPONSES);
-        return collectIgnored(fields, RESPONSES_IGNORED);
+    public static List<String> check(JsonFields fields, Endpoint endpoint) {
+        return check(fields, endpoint, "");
     }
 
     /**
-     * Rejects the unsupported parameters of a chat or text completion.
-     *
-     * @return the names of the parameters that are accepted but ignored
-     * @throws InvalidRequestException naming the parameter
-     */
-    static List<String> check(JsonFields fields, boolean chat) {
-        reject(fields, COMMON);
-        reject(fields, chat ? CHAT : COMPLETION);
-        rejectSamplers(fields, "");
-        List<String> adjusted = collectIgnored(fields, IGNORED);
-        for (Parameter variation : SAMPLER_VARIATIONS) {
-            if (variation.isActiveIn(fields)) {
-                adjusted.add(variation.name());
-            }
-        }
-        return adjusted;
-    }
-
-    /**
-     * Refuses unsupported samplers that are turned on.
+     * Checks an object of parameters within a request.
      *
      * @param prefix the path of {@code fields} in the request, for the error message
      */
-    public static void rejectSamplers(JsonFields fields, String prefix) {
-        reject(fields, SAMPLERS, prefix);
+    public static List<String> check(JsonFields fields, Endpoint endpoint, String prefix) {
+        List<String> rejected = findActive(REJECTED, fields, endpoint);
+        if (!rejected.isEmpty()) {
+            String name = prefix + rejected.getFirst();
+            throw new InvalidRequestException(
+                    name, name + " is not supported with this value; leave it out.");
+        }
+        return findActive(REPORTED, fields, endpoint);
     }
 
-    private static List<String> collectIgnored(JsonFields fields, List<Parameter> ignorable) {
-        reject(fields, ignorable);
-        List<String> ignored = new ArrayList<>();
-        for (Parameter parameter : ignorable) {
-            if (fields.has(parameter.name())) {
-                ignored.add(parameter.name());
+    private static List<String> findActive(List<Row> rows, JsonFields fields, Endpoint endpoint) {
+        List<String> active = new ArrayList<>();
+        for (Row row : rows) {
+            if (row.endpoints().contains(endpoint)) {
+                row.paths().stream()
+                        .filter(path -> !values(fields.object(), path).allMatch(row.isNeutral()))
+                        .forEach(active::add);
             }
         }
-        return ignored;
+        return active;
     }
 
-    private static void reject(JsonFields fields, List<Parameter> parameters) {
-        reject(fields, parameters, "");
-    }
-
-    private static void reject(JsonFields fields, List<Parameter> parameters, String prefix) {
-        for (Parameter parameter : parameters) {
-            if (parameter.isActiveIn(fields)) {
-                String name = prefix + parameter.name();
-                throw new InvalidRequestException(
-                        name, name + " is not supported with this value; leave it out.");
-            }
+    /** Returns the values at a path, without nulls. */
+    private static Stream<JsonNode> values(JsonNode object, String path) {
+        int dot = path.indexOf('.');
+        if (dot < 0) {
+            return object.hasNonNull(path) ? Stream.of(object.get(path)) : Stream.empty();
         }
+        JsonNode parent = object.path(path.substring(0, dot));
+        return (parent.isArray() ? parent.valueStream() : Stream.of(parent))
+                .flatMap(child -> values(child, path.substring(dot + 1)));
+    }
+
+    private static Row row(Set<Endpoint> endpoints, Predicate<JsonNode> isNeutral, String paths) {
+        return new Row(endpoints, isNeutral, List.of(paths.split(" ", -1)));
+    }
+
+    private static Set<Endpoint> with(Set<Endpoint> endpoints, Endpoint... more) {
+        Set<Endpoint> all = EnumSet.copyOf(endpoints);
+        all.addAll(List.of(more));
+        return all;
     }
 
     private static Predicate<JsonNode> oneOf(String... values) {
         List<String> neutralValues = List.of(values);
         return v -> v.isString() && neutralValues.contains(v.stringValue());
+    }
+
+    private static Predicate<JsonNode> number(int neutral) {
+        return v -> v.isNumber() && v.asDouble(Double.NaN) == neutral;
+    }
+
+    /** True for false, zero, a blank string, and an empty array or object. */
+    private static boolean isOff(JsonNode value) {
+        return (value.isBoolean() && !value.booleanValue())
+                || number(0).test(value)
+                || (value.isString() && value.stringValue().isBlank())
+                || (value.isContainer() && value.isEmpty());
+    }
+
+    /** llama-server disables an adapter whose scale is 0 or missing. */
+    private static boolean hasNoAdapter(JsonNode lora) {
+        return lora.isArray()
+                && lora.valueStream()
+                        .allMatch(item -> item.isObject() && values(item, "scale").allMatch(OFF));
     }
 
     /**
@@ -203,34 +263,6 @@ public final class UnsupportedParameters {
                 && include.values().stream()
                         .noneMatch(
                                 item -> item.asString("").equals("message.output_text.logprobs"));
-    }
-
-    private static boolean never(JsonNode value) {
-        return value.isNull();
-    }
-
-    private static boolean isFalse(JsonNode value) {
-        return value.isBoolean() && !value.booleanValue();
-    }
-
-    private static boolean isEmpty(JsonNode value) {
-        return value.isContainer() && value.isEmpty();
-    }
-
-    private static boolean isZero(JsonNode value) {
-        return value.isNumber() && value.doubleValue() == 0;
-    }
-
-    private static boolean isZeroOrOne(JsonNode value) {
-        return isZero(value) || (value.isNumber() && value.asDouble(0) == 1);
-    }
-
-    private static boolean isBlank(JsonNode value) {
-        return isEmpty(value) || (value.isString() && value.stringValue().isBlank());
-    }
-
-    private static boolean isOne(JsonNode value) {
-        return value.isIntegralNumber() && value.canConvertToInt() && value.intValue() == 1;
     }
 
     private static boolean isTextOnly(JsonNode modalities) {

@@ -1,11 +1,12 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ResponseFormat;
-import coop.sahkar.coordinator.gateway.request.SamplingReader;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import coop.sahkar.proto.Problem;
 import java.util.List;
@@ -28,8 +29,7 @@ record ResponseRequest(
         ArrayNode history,
         ResponseTools tools,
         boolean store) {
-    private static final List<String> COPIED_FIELDS =
-            List.of("model", "stop", "user", "metadata", "chat_template_kwargs", "enable_thinking");
+    private static final List<String> COPIED_FIELDS = List.of("model", "user", "metadata");
 
     /**
      * Parses a request.
@@ -42,7 +42,8 @@ record ResponseRequest(
             ResponseStore.@Nullable StoredResponse previous,
             String requestId,
             long randomSeed) {
-        List<String> adjusted = UnsupportedParameters.checkResponses(fields);
+        SharedParameters.mergeExtraParams(fields);
+        List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.RESPONSES);
         adjusted.addAll(fields.repaired());
         ResponseTools tools = new ResponseTools(fields.get("tools"));
         if (tools.hasDroppedTools()) {
@@ -55,7 +56,7 @@ record ResponseRequest(
         boolean inputRepaired = new ResponseInput(history, tools).read(fields.get("input"));
         ObjectNode chat = Json.object();
         fields.copy(COPIED_FIELDS, chat);
-        fields.copy(SamplingReader.NAMES, chat);
+        SharedParameters.copy(fields, chat);
         chat.put("stream", fields.flag("stream"));
         fields.integer("max_output_tokens", 1, Integer.MAX_VALUE)
                 .ifPresent(maxTokens -> chat.put("max_completion_tokens", maxTokens));
