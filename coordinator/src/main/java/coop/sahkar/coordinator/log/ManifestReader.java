@@ -91,7 +91,10 @@ public final class ManifestReader {
         return MemoryProfile.fromWire(manifest.getMemory(), manifest.getBlockCount())
                 .map(profile ->
                         profile.withWindow(
-                                SlidingWindows.of(metadata, profile.kvBytesPerPosition())));
+                                SlidingWindows.of(
+                                        metadata,
+                                        LlamaRelease.named(manifest.getOldestLlama()),
+                                        profile.kvBytesPerPosition())));
     }
 
     /** A model whose metadata does not count its experts is taken as dense. */

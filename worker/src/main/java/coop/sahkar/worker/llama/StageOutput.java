@@ -1,8 +1,6 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.model.gguf.Architecture;
-import java.util.EnumSet;
-import java.util.Set;
 
 /**
  * What llama.cpp is asked to output. Its last layer computes only the rows that are outputs, and a
@@ -31,18 +29,6 @@ public enum StageOutput {
     /** llama.cpp reserves GPU memory for the host's output matrix from this many outputs on. */
     private static final int OFFLOADED_OUTPUTS = 32;
 
-    private static final Set<Architecture> KEEP_ALL_ROWS =
-            EnumSet.of(
-                    Architecture.QWEN35,
-                    Architecture.QWEN35MOE,
-                    Architecture.QWEN3NEXT,
-                    Architecture.NEMOTRON_H,
-                    Architecture.NEMOTRON_H_MOE,
-                    Architecture.GEMMA4,
-                    Architecture.GPT_OSS,
-                    Architecture.GLM4MOE,
-                    Architecture.DEEPSEEK2);
-
     /**
      * Chooses the output of a stage that is not the tail.
      *
@@ -69,6 +55,6 @@ public enum StageOutput {
 
     private static boolean keepsAllRows(LlamaLibrary library, String architectureId) {
         return library.hasMtp()
-                && Architecture.ofId(architectureId).filter(KEEP_ALL_ROWS::contains).isPresent();
+                && Architecture.ofId(architectureId).filter(Architecture::keepsAllRows).isPresent();
     }
 }

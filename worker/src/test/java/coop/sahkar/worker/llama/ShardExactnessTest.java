@@ -56,11 +56,16 @@ class ShardExactnessTest {
     private static final int DECODE = 8;
     private static final int SEQUENCES = 2;
 
-    /**
-     * The sampling stride. It must not divide the number of models per tensor type, so that each
-     * type is tested with different architectures.
-     */
-    private static final int DEFAULT_ONE_OF = 5;
+    private static final List<TensorType> TYPES =
+            List.of(
+                    TensorType.F16,
+                    TensorType.Q8_0,
+                    TensorType.Q4_0,
+                    TensorType.Q4_K,
+                    TensorType.Q6_K);
+
+    /** The sampling stride, at which each model is tested with one of the tensor types. */
+    private static final int DEFAULT_ONE_OF = TYPES.size();
 
     private static final int ONE_OF = Integer.getInteger("sahkar.test.oneOf", DEFAULT_ONE_OF);
 
@@ -116,8 +121,10 @@ class ShardExactnessTest {
     }
 
     private static List<RandomModel> sample(List<RandomModel> all, int oneOf) {
+        int regular = all.size() - SPECIAL_CASES;
+        int perType = regular / TYPES.size();
         return IntStream.range(0, all.size())
-                .filter(i -> i % oneOf == 0 || i >= all.size() - SPECIAL_CASES)
+                .filter(i -> i >= regular || (i % perType + i / perType) % oneOf == 0)
                 .mapToObj(all::get)
                 .toList();
     }
@@ -154,13 +161,7 @@ class ShardExactnessTest {
     private static List<RandomModel> allModels() {
         List<RandomModel> models = new ArrayList<>();
         long seed = 1;
-        for (TensorType type :
-                List.of(
-                        TensorType.F16,
-                        TensorType.Q8_0,
-                        TensorType.Q4_0,
-                        TensorType.Q4_K,
-                        TensorType.Q6_K)) {
+        for (TensorType type : TYPES) {
             for (Architecture architecture : Architecture.values()) {
                 models.add(RandomModel.small(architecture, type, seed++));
             }

@@ -8,96 +8,160 @@ import coop.sahkar.proto.LlamaRelease;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * The model architectures that can be split by layer with bit-identical results, with the
  * constraints on their shards, plus those that one worker serves unsplit. Each was verified by
  * comparing a chain of its shards with the whole model; any other is rejected by name, see {@link
  * UnsupportedArchitectures}.
+ *
+ * <p>A row has the value of {@code general.architecture}, the {@link #grain}, the {@link
+ * #oldestRelease}, and the properties in which the architecture differs from llama.
  */
 public enum Architecture {
-    LLAMA("llama", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    QWEN2("qwen2", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    QWEN2MOE("qwen2moe", 1, B4916, Output.OWN, LayerKind.LLAMA),
-    QWEN3("qwen3", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    QWEN3MOE("qwen3moe", 1, V0_5, Output.OWN, LayerKind.LLAMA),
-    PHI3("phi3", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    /**
-     * Every sixth layer, counted from layer 0, uses global attention; the others use a sliding
-     * window.
-     */
-    GEMMA3("gemma3", 6, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    OLMO2("olmo2", 1, B4916, Output.OWN, LayerKind.POST_NORM),
-    STABLELM("stablelm", 1, B4916, Output.OWN, LayerKind.LLAMA),
-    STARCODER2("starcoder2", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    MISTRAL3("mistral3", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    /** Every second layer uses sliding-window attention. */
-    GPT_OSS("gpt-oss", 2, V0_5, Output.OWN, LayerKind.LLAMA),
+    LLAMA("llama", 1, B4916),
+    QWEN2("qwen2", 1, B4916),
+    QWEN2MOE("qwen2moe", 1, B4916, Flag.OWN_OUTPUT),
+    QWEN3("qwen3", 1, V0_5),
+    QWEN3MOE("qwen3moe", 1, V0_5, Flag.OWN_OUTPUT),
+    PHI3("phi3", 1, B4916),
+    GEMMA3("gemma3", 6, B4916, Window.LAST_OF_6),
+    OLMO2("olmo2", 1, B4916, LayerKind.POST_NORM, Flag.OWN_OUTPUT),
+    STABLELM("stablelm", 1, B4916, Flag.OWN_OUTPUT),
+    STARCODER2("starcoder2", 1, B4916),
+    MISTRAL3("mistral3", 1, V0_5),
+    GPT_OSS("gpt-oss", 2, V0_5, Window.LAST_OF_2, Flag.KEEPS_ALL_ROWS, Flag.OWN_OUTPUT),
     /** Every fourth layer uses global attention without RoPE. */
-    LLAMA4("llama4", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    LLAMA4("llama4", 4, V0_5),
     /** Every fourth layer has no RoPE. */
-    SMOLLM3("smollm3", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    COMMAND_R("command-r", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    SMOLLM3("smollm3", 4, V0_5),
+    COMMAND_R("command-r", 1, V0_5),
     /** Every fourth layer uses global attention without RoPE. */
-    COHERE2("cohere2", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    EXAONE4("exaone4", 1, V0_5, Output.MAY_BE_TIED, LayerKind.POST_NORM),
-    SEED_OSS("seed_oss", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    ERNIE4_5("ernie4_5", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    HUNYUAN_DENSE("hunyuan-dense", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    HUNYUAN_MOE("hunyuan-moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    MINIMAX_M2("minimax-m2", 1, V0_5, Output.OWN, LayerKind.LLAMA),
+    COHERE2("cohere2", 4, V0_5, Window.LAST_OF_4),
+    EXAONE4("exaone4", 1, V0_5, LayerKind.POST_NORM),
+    SEED_OSS("seed_oss", 1, V0_5),
+    ERNIE4_5("ernie4_5", 1, V0_5),
+    HUNYUAN_DENSE("hunyuan-dense", 1, V0_5),
+    HUNYUAN_MOE("hunyuan-moe", 1, V0_5),
+    MINIMAX_M2("minimax-m2", 1, V0_5, Flag.OWN_OUTPUT),
     /** Scales its input, which only the first shard may do. */
-    GRANITE("granite", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    GRANITEMOE("granitemoe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    GEMMA("gemma", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
-    /** Every second layer uses sliding-window attention. */
-    GEMMA2("gemma2", 2, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
+    GRANITE("granite", 1, V0_5),
+    GRANITEMOE("granitemoe", 1, V0_5),
+    GEMMA("gemma", 1, V0_5, Entry.SCALED),
+    GEMMA2("gemma2", 2, V0_5, Entry.SCALED, Window.LAST_OF_2),
     /** Every sixth layer uses global attention, with a different head size. */
-    GEMMA4("gemma4", 6, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
+    GEMMA4("gemma4", 6, V0_5, Entry.SCALED, Window.LAST_OF_6, Flag.KEEPS_ALL_ROWS),
     /** Adds a position embedding to the token embedding. */
-    GPT2("gpt2", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SUM),
-    GLM4("glm4", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
-    GLM4MOE("glm4moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
+    GPT2("gpt2", 1, V0_5, Entry.SUM),
+    GLM4("glm4", 1, V0_5, Entry.EMBEDDED),
+    GLM4MOE("glm4moe", 1, V0_5, Entry.EMBEDDED, Flag.KEEPS_ALL_ROWS),
     /**
      * A vision model served as text only: a token has the same position in all M-RoPE dimensions.
      */
-    QWEN3VL("qwen3vl", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
-    QWEN3VLMOE("qwen3vlmoe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
-    DEEPSEEK2("deepseek2", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    ERNIE4_5_MOE("ernie4_5-moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    BAILINGMOE2("bailingmoe2", 1, V0_5, Output.OWN, LayerKind.LLAMA),
+    QWEN3VL("qwen3vl", 1, V0_5, Entry.EMBEDDED),
+    QWEN3VLMOE("qwen3vlmoe", 1, V0_5, Entry.EMBEDDED),
+    DEEPSEEK2("deepseek2", 1, V0_5, Flag.KEEPS_ALL_ROWS),
+    ERNIE4_5_MOE("ernie4_5-moe", 1, V0_5),
+    BAILINGMOE2("bailingmoe2", 1, V0_5, Flag.OWN_OUTPUT),
     /** Every fourth layer uses attention; the others are recurrent. */
-    QWEN35("qwen35", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_INPUT),
-    QWEN35MOE("qwen35moe", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_INPUT),
-    QWEN3NEXT("qwen3next", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
+    QWEN35("qwen35", 4, V0_5, LayerKind.HYBRID, Entry.NAMED_INPUT, Flag.KEEPS_ALL_ROWS),
+    QWEN35MOE("qwen35moe", 4, V0_5, LayerKind.HYBRID, Entry.NAMED_INPUT, Flag.KEEPS_ALL_ROWS),
+    QWEN3NEXT("qwen3next", 4, V0_5, LayerKind.HYBRID, Entry.NAMED_TOKENS, Flag.KEEPS_ALL_ROWS),
     /** Layers without attention use a convolution over the most recent positions. */
-    LFM2("lfm2", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
-    LFM2MOE("lfm2moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
-    GRANITEHYBRID("granitehybrid", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID),
+    LFM2("lfm2", 2, V0_5, LayerKind.HYBRID, Entry.NAMED_TOKENS),
+    LFM2MOE("lfm2moe", 2, V0_5, LayerKind.HYBRID, Entry.NAMED_TOKENS),
+    GRANITEHYBRID("granitehybrid", 2, V0_5, LayerKind.HYBRID),
     /** Each layer is only one of: state space, attention or feed-forward. */
-    NEMOTRON_H("nemotron_h", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
-    NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
-    QWEN2VL("qwen2vl", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
-    MISTRAL4("mistral4", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    DEEPSEEK32("deepseek32", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    MINIMAX_M3("minimax-m3", 1, V0_9, Output.OWN, LayerKind.LLAMA),
-    GLM_DSA("glm-dsa", 1, V0_9, Output.MAY_BE_TIED, LayerKind.LLAMA),
-    STEP35("step35", 1, V0_9, Output.OWN, LayerKind.LLAMA),
-    MIMO2("mimo2", 1, V0_9, Output.OWN, LayerKind.LLAMA),
-    GLM5_NEXT("glm5-next", 1, V0_9, Output.OWN, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
-    QWEN4EXP("qwen4exp", 1, V0_9, Output.MAY_BE_TIED, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
-    DEEPSEEK4("deepseek4", 1, V0_9, Output.OWN, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
-    DEEPSEEK41("deepseek41", 1, V0_9, Output.OWN, LayerKind.HYPER_CONNECTED, Entry.STREAMS),
+    NEMOTRON_H("nemotron_h", 2, V0_5, LayerKind.SINGLE, Flag.KEEPS_ALL_ROWS),
+    NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, LayerKind.SINGLE, Flag.KEEPS_ALL_ROWS),
+    QWEN2VL("qwen2vl", 1, V0_9, Entry.EMBEDDED),
+    MISTRAL4("mistral4", 1, V0_9),
+    DEEPSEEK32("deepseek32", 1, V0_9),
+    MINIMAX_M3("minimax-m3", 1, V0_9, Flag.IRREGULAR_SPLITS, Flag.SEPARATE_CACHES, Flag.OWN_OUTPUT),
+    GLM_DSA("glm-dsa", 1, V0_9, Flag.IRREGULAR_SPLITS),
+    STEP35(
+            "step35",
+            1,
+            V0_9,
+            Window.LISTED,
+            Flag.IRREGULAR_SPLITS,
+            Flag.EXITS_AT_MTP_INPUT,
+            Flag.OWN_OUTPUT),
+    MIMO2(
+            "mimo2",
+            1,
+            V0_9,
+            Window.LISTED,
+            Flag.IRREGULAR_SPLITS,
+            Flag.EXITS_AT_MTP_INPUT,
+            Flag.OWN_OUTPUT),
+    GLM5_NEXT(
+            "glm5-next",
+            1,
+            V0_9,
+            LayerKind.HYPER_CONNECTED,
+            Entry.STREAMS,
+            Flag.IRREGULAR_SPLITS,
+            Flag.OWN_OUTPUT),
+    QWEN4EXP(
+            "qwen4exp",
+            1,
+            V0_9,
+            LayerKind.HYPER_CONNECTED,
+            Entry.STREAMS,
+            Flag.IRREGULAR_SPLITS,
+            Flag.EXITS_AT_MTP_INPUT),
+    DEEPSEEK4(
+            "deepseek4",
+            1,
+            V0_9,
+            LayerKind.HYPER_CONNECTED,
+            Entry.STREAMS,
+            Flag.IRREGULAR_SPLITS,
+            Flag.SEPARATE_CACHES,
+            Flag.EXITS_AT_MTP_INPUT,
+            Flag.OWN_OUTPUT),
+    DEEPSEEK41(
+            "deepseek41",
+            1,
+            V0_9,
+            LayerKind.HYPER_CONNECTED,
+            Entry.STREAMS,
+            Flag.IRREGULAR_SPLITS,
+            Flag.SEPARATE_CACHES,
+            Flag.OWN_OUTPUT),
+    MUSE_GLIMMER(
+            "muse-glimmer",
+            1,
+            V0_9,
+            Entry.NORMALIZED,
+            Window.LAST_OF_4,
+            Flag.IRREGULAR_SPLITS,
+            Flag.OWN_OUTPUT),
+    MUSE_SPARK(
+            "muse-spark",
+            1,
+            V0_9,
+            Entry.NORMALIZED,
+            Window.LISTED,
+            Flag.IRREGULAR_SPLITS,
+            Flag.OWN_OUTPUT),
+    /** Some layers read an earlier layer's KV cache, or reuse its indexer's selection. */
+    MISTRAL_LARGE4("mistral-large4", 1, V0_9, Flag.IRREGULAR_SPLITS, Flag.OWN_OUTPUT),
+    HY_V3("hy_v3", 1, V0_9),
+    /** Laguna M.1 has no sliding window. */
+    LAGUNA("laguna", 1, V0_9, Window.FIRST_OF_4, Flag.IRREGULAR_SPLITS),
     /**
      * Never split: every layer attends to hidden states that earlier layers have saved, and a
      * shard's graph has no tensor for those of other shards.
      */
-    KIMI_K3("kimi-k3", 1, V0_9, Output.OWN, LayerKind.ANY),
+    KIMI_K3("kimi-k3", 1, V0_9, LayerKind.ANY, Flag.UNSPLITTABLE, Flag.OWN_OUTPUT),
     /**
      * Any of {@link UnsplittableArchitectures} and {@link EncoderArchitectures}; random-weight
      * models use the most unusual one, gemma3n.
      */
-    WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, LayerKind.ANY);
+    WHOLE("gemma3n", 1, V0_5, LayerKind.ANY, Flag.UNSPLITTABLE);
 
     public static final String DEFAULT_EXIT_TENSOR = "l_out";
 
@@ -107,37 +171,28 @@ public enum Architecture {
     /** The most sessions in a shard whose sequences each have a KV cache of their own. */
     public static final int MAX_SEPARATE_CACHES = 4;
 
-    /** Whether llama.cpp falls back to the token embedding if the output matrix is missing. */
-    enum Output {
-        MAY_BE_TIED,
-        OWN
-    }
-
     private final String id;
     private final int grain;
     private final LlamaRelease oldestRelease;
-    private final Output output;
     private final LayerKind layerKind;
     private final Entry entry;
+    private final Window window;
 
-    Architecture(
-            String id, int grain, LlamaRelease oldestRelease, Output output, LayerKind layerKind) {
-        this(id, grain, oldestRelease, output, layerKind, Entry.BATCH);
-    }
+    @SuppressWarnings("ImmutableEnumChecker") // Set.of is immutable
+    private final Set<Property> properties;
 
-    Architecture(
-            String id,
-            int grain,
-            LlamaRelease oldestRelease,
-            Output output,
-            LayerKind layerKind,
-            Entry entry) {
+    Architecture(String id, int grain, LlamaRelease oldestRelease, Property... properties) {
         this.id = id;
         this.grain = grain;
         this.oldestRelease = oldestRelease;
-        this.output = output;
-        this.layerKind = layerKind;
-        this.entry = entry;
+        this.layerKind = find(properties, LayerKind.class).orElse(LayerKind.LLAMA);
+        this.entry = find(properties, Entry.class).orElse(Entry.BATCH);
+        this.window = find(properties, Window.class).orElse(Window.NONE);
+        this.properties = Set.of(properties);
+    }
+
+    private static <T> Optional<T> find(Property[] properties, Class<T> type) {
+        return Arrays.stream(properties).filter(type::isInstance).map(type::cast).findFirst();
     }
 
     /** Returns the value of {@code general.architecture}. */
@@ -156,16 +211,12 @@ public enum Architecture {
 
     /** True if its models can be split across workers. */
     public boolean isSplittable() {
-        return this != WHOLE && this != KIMI_K3;
+        return !properties.contains(Flag.UNSPLITTABLE);
     }
 
     /** True if its {@link SplitPoints} follow from a model's metadata, and not from its grain. */
     boolean hasIrregularSplitPoints() {
-        return hasHyperConnections()
-                || this == GLM_DSA
-                || this == MINIMAX_M3
-                || this == STEP35
-                || this == MIMO2;
+        return properties.contains(Flag.IRREGULAR_SPLITS);
     }
 
     /**
@@ -173,7 +224,16 @@ public enum Architecture {
      * and in a unified one it silently replaces MiniMax M3's sparse attention with dense attention.
      */
     public boolean needsSeparateCaches() {
-        return isDeepseekV4() || this == MINIMAX_M3;
+        return properties.contains(Flag.SEPARATE_CACHES);
+    }
+
+    /** True if llama.cpp can compute its last layer for rows that request no logits. */
+    public boolean keepsAllRows() {
+        return properties.contains(Flag.KEEPS_ALL_ROWS);
+    }
+
+    Window window() {
+        return window;
     }
 
     boolean hasHyperConnections() {
@@ -191,7 +251,7 @@ public enum Architecture {
 
     /** True if every file, and so every shard, must contain {@code output.weight}. */
     boolean outputRequired() {
-        return output == Output.OWN;
+        return properties.contains(Flag.OWN_OUTPUT);
     }
 
     /**
@@ -204,7 +264,7 @@ public enum Architecture {
 
     /** Returns llama.cpp's name for a layer's output tensor, without the layer number. */
     String exitTensor() {
-        if (this == DEEPSEEK4 || this == QWEN4EXP || this == STEP35 || this == MIMO2) {
+        if (properties.contains(Flag.EXITS_AT_MTP_INPUT)) {
             return MTP_INPUT_TENSOR;
         }
         return layerKind == LayerKind.SINGLE ? "nemotron_h_block_out" : DEFAULT_EXIT_TENSOR;
@@ -224,14 +284,53 @@ public enum Architecture {
                         .findFirst();
     }
 
+    /** A way in which an architecture differs from llama. */
+    private interface Property {}
+
+    private enum Flag implements Property {
+        /** llama.cpp does not fall back to the token embedding if the output matrix is missing. */
+        OWN_OUTPUT,
+        /** The last layer's output is named {@link Architecture#MTP_INPUT_TENSOR}. */
+        EXITS_AT_MTP_INPUT,
+        /** See {@link Architecture#hasIrregularSplitPoints}. */
+        IRREGULAR_SPLITS,
+        /** See {@link Architecture#needsSeparateCaches}. */
+        SEPARATE_CACHES,
+        /** See {@link Architecture#keepsAllRows}. */
+        KEEPS_ALL_ROWS,
+        UNSPLITTABLE
+    }
+
+    /**
+     * Which layers llama.cpp gives full attention instead of a sliding window, unless a file says
+     * otherwise.
+     */
+    enum Window implements Property {
+        /** There is no window, or workers keep all positions in spite of it. */
+        NONE(0),
+        /** Every file lists the layers. */
+        LISTED(1),
+        LAST_OF_2(2),
+        LAST_OF_4(4),
+        LAST_OF_6(6),
+        FIRST_OF_4(4);
+
+        final int period;
+
+        Window(int period) {
+            this.period = period;
+        }
+    }
+
     /**
      * Where hidden states enter the graph: as batch embeddings if llama.cpp passes those through
      * unchanged, otherwise by overwriting the named tensor that the first layer reads.
      */
-    private enum Entry {
+    private enum Entry implements Property {
         BATCH(""),
         EMBEDDED("embd"),
         SCALED("inp_scaled"),
+        NORMALIZED("embd_norm"),
         SUM("inpL"),
         NAMED_INPUT("model.input_embed"),
         NAMED_TOKENS("model.embed_tokens"),
@@ -246,7 +345,7 @@ public enum Architecture {
     }
 
     /** The structure of an architecture's layers. */
-    private enum LayerKind {
+    private enum LayerKind implements Property {
         LLAMA,
         POST_NORM,
         /** Some layers use attention, others are recurrent. */

@@ -5,6 +5,7 @@ import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /** Derives a shard's metadata from the full model's. */
@@ -46,7 +47,8 @@ final class ShardMetadata {
                     "feed_forward_length",
                     "expert_feed_forward_length",
                     "expert_used_count",
-                    "attention.sliding_window_pattern",
+                    SlidingWindows.PATTERN_KEY,
+                    "attention.rope_pattern",
                     "attention.recurrent_layers",
                     "swiglu_clamp_exp",
                     "swiglu_clamp_shexp",
@@ -163,8 +165,24 @@ final class ShardMetadata {
         if (!span.isHead() && keys.has(SplitPoints.HASH_LAYERS_KEY)) {
             builder.u32(prefix + SplitPoints.HASH_LAYERS_KEY, 0);
         }
+        if (!span.isHead()
+                && SlidingWindows.isUsed(keys)
+                && keys.list(SlidingWindows.PATTERN_KEY).isEmpty()) {
+            // llama.cpp would start the periodic pattern again at the shard's first layer.
+            IntPredicate slides = SlidingWindows.slidingLayers(keys);
+            builder.u32s(
+                    prefix + SlidingWindows.PATTERN_KEY,
+                    IntStream.range(span.first(), span.end() + mtpBlocks)
+                            .map(layer -> slides.test(layer) ? 1 : 0));
+        }
+        SparseAttention sparse = new SparseAttention(keys);
+        if (keys.has(SparseAttention.KV_SOURCE_MAP_KEY)) {
+            builder.u32s(
+                    prefix + SparseAttention.KV_SOURCE_MAP_KEY,
+                    IntStream.range(span.first(), span.end())
+                            .map(layer -> renumbered(sparse.kvSource(layer))));
+        }
         if (architecture == Architecture.GLM_DSA) {
-            SparseAttention sparse = new SparseAttention(keys);
             builder.u32s(
                     prefix + SparseAttention.INDEXER_TYPES_KEY,
                     IntStream.range(span.first(), span.end())

@@ -1,69 +1,85 @@
 package coop.sahkar.model.gguf;
 
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.WindowProfile;
-import java.util.EnumSet;
 import java.util.List;
-import java.util.Set;
+import java.util.Optional;
+import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /** Finds the layers of a model whose KV cache holds only a sliding window. */
 public final class SlidingWindows {
-    private static final String PATTERN_KEY = "attention.sliding_window_pattern";
+    static final String PATTERN_KEY = "attention.sliding_window_pattern";
 
-    /**
-     * The architectures for which that is tested. By default, the last of each {@link
-     * Architecture#grain} layers has full attention. Other architectures keep all positions.
-     */
-    private static final Set<Architecture> SUPPORTED =
-            EnumSet.of(
-                    Architecture.GEMMA2,
-                    Architecture.GEMMA3,
-                    Architecture.GEMMA4,
-                    Architecture.GPT_OSS,
-                    Architecture.COHERE2,
-                    Architecture.STEP35,
-                    Architecture.MIMO2);
+    private static final String LENGTH_KEY = "attention.sliding_window";
 
     private SlidingWindows() {}
 
     /** True if a worker may free the positions before the window of this architecture. */
     public static boolean isSupported(String architectureId) {
-        return Architecture.ofId(architectureId).filter(SUPPORTED::contains).isPresent();
+        return Architecture.ofId(architectureId).filter(SlidingWindows::isSupported).isPresent();
     }
 
-    /** Reads a manifest's encoded metadata; no window if it cannot be read. */
-    public static WindowProfile of(byte[] metadata, LayerBytes kvBytesPerPosition) {
+    private static boolean isSupported(Architecture architecture) {
+        return architecture.window() != Architecture.Window.NONE;
+    }
+
+    /** True if the model has a sliding window, and its architecture's row describes it. */
+    static boolean isUsed(Hyperparameters keys) {
+        return isSupported(keys.architecture()) && keys.get(LENGTH_KEY) > 0;
+    }
+
+    /** Tells which layers slide, in a model for which {@link #isUsed} holds. */
+    static IntPredicate slidingLayers(Hyperparameters keys) {
+        List<Long> pattern = keys.list(PATTERN_KEY);
+        if (!pattern.isEmpty()) {
+            return layer -> layer < pattern.size() && pattern.get(layer) != 0;
+        }
+        Architecture.Window window = keys.architecture().window();
+        long period = keys.get(PATTERN_KEY, window.period);
+        long full = window == Architecture.Window.FIRST_OF_4 ? 0 : period - 1;
+        return layer -> period == 0 || layer % period != full;
+    }
+
+    /**
+     * Reads a manifest's encoded metadata; no window if it cannot be read.
+     *
+     * @param oldestRelease the manifest's. If its architecture's row needs a newer one, the model
+     *     was published before that row existed, and workers that keep all positions may serve it.
+     */
+    public static WindowProfile of(
+            byte[] metadata, LlamaRelease oldestRelease, LayerBytes kvBytesPerPosition) {
         try {
-            return of(Metadata.decode(metadata, "the manifest"), kvBytesPerPosition);
+            Metadata decoded = Metadata.decode(metadata, "the manifest");
+            return architecture(decoded)
+                            .filter(row -> oldestRelease.atLeast(row.oldestRelease()))
+                            .isPresent()
+                    ? of(decoded, kvBytesPerPosition)
+                    : WindowProfile.NONE;
         } catch (GgufException _) {
             return WindowProfile.NONE;
         }
     }
 
     static WindowProfile of(Metadata metadata, LayerBytes kvBytesPerPosition) {
-        return metadata.text("general.architecture")
-                .flatMap(Architecture::ofId)
-                .filter(SUPPORTED::contains)
+        return architecture(metadata)
                 .map(architecture -> new Hyperparameters(architecture, metadata))
-                .filter(keys -> keys.get("attention.sliding_window") > 0)
+                .filter(SlidingWindows::isUsed)
                 .map(keys -> of(keys, kvBytesPerPosition))
                 .orElse(WindowProfile.NONE);
     }
 
+    private static Optional<Architecture> architecture(Metadata metadata) {
+        return metadata.text("general.architecture").flatMap(Architecture::ofId);
+    }
+
     private static WindowProfile of(Hyperparameters keys, LayerBytes kv) {
-        List<Long> pattern = keys.list(PATTERN_KEY);
-        long interval = keys.get(PATTERN_KEY, keys.architecture().grain());
+        IntPredicate slides = slidingLayers(keys);
         List<Long> bytes =
                 IntStream.range(0, kv.size())
-                        .mapToObj(layer -> {
-                            boolean slides =
-                                    pattern.isEmpty()
-                                            ? interval == 0 || layer % interval < interval - 1
-                                            : layer < pattern.size() && pattern.get(layer) != 0;
-                            return slides ? kv.get(layer) : 0;
-                        })
+                        .mapToObj(layer -> slides.test(layer) ? kv.get(layer) : 0)
                         .toList();
-        return new WindowProfile((int) keys.get("attention.sliding_window"), new LayerBytes(bytes));
+        return new WindowProfile((int) keys.get(LENGTH_KEY), new LayerBytes(bytes));
     }
 }

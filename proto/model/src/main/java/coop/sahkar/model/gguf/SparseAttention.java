@@ -12,6 +12,7 @@ final class SparseAttention {
     static final String INDEXER_TYPES_KEY = "attention.indexer.types";
     static final String COMPRESS_RATIOS_KEY = "attention.compress_ratios";
     static final String KV_SOURCES_KEY = "attention.kv_source_layers";
+    static final String KV_SOURCE_MAP_KEY = "attention.kv_source_map";
     static final String INDEXER_SOURCES_KEY = "attention.indexer.source_layers";
     static final String CANDIDATE_SOURCE_KEY = "attention.indexer.candidate_source_layer";
 
@@ -41,7 +42,7 @@ final class SparseAttention {
         return indexerKeyLength > 0;
     }
 
-    /** False if a GLM layer reuses the selection of an earlier layer's indexer. */
+    /** False if a layer reuses the selection of an earlier layer's indexer. */
     boolean ownsIndexer(int layer) {
         if (keys.has(INDEXER_TYPES_KEY)) {
             return keys.ofLayer(INDEXER_TYPES_KEY, layer) != 0;
@@ -51,6 +52,11 @@ final class SparseAttention {
                 || keys.get("context_length") < GLM_5_2_CONTEXT
                 || layer < 2
                 || layer % 4 == 2;
+    }
+
+    /** The layer whose KV cache a layer reads, which is usually its own. */
+    long kvSource(int layer) {
+        return keys.has(KV_SOURCE_MAP_KEY) ? keys.ofLayer(KV_SOURCE_MAP_KEY, layer) : layer;
     }
 
     /**
@@ -63,7 +69,9 @@ final class SparseAttention {
         long bytes =
                 switch (keys.architecture()) {
                     case DEEPSEEK32 -> denseBytes + indexer;
-                    case GLM_DSA -> denseBytes + (ownsIndexer(layer) ? indexer : 0);
+                    case GLM_DSA, MISTRAL_LARGE4 ->
+                            (kvSource(layer) == layer ? denseBytes : 0)
+                                    + (ownsIndexer(layer) ? indexer : 0);
                     // A key, a gate and a pooled key.
                     case GLM5_NEXT -> denseBytes + (ownsIndexer(layer) ? 3 * indexer : 0);
                     case QWEN4EXP -> denseBytes + 2 * indexer;

@@ -53,6 +53,13 @@ final class SplitPoints {
         }
         return switch (keys.architecture()) {
             case GLM_DSA -> sparse.ownsIndexer(layer);
+            case MISTRAL_LARGE4 ->
+                    sparse.ownsIndexer(layer)
+                            && IntStream.range(layer, blocks)
+                                    .allMatch(reader -> sparse.kvSource(reader) >= layer);
+            // llama.cpp v0.9 takes the RoPE length of full attention from the first layer.
+            case LAGUNA ->
+                    !SlidingWindows.isUsed(keys) || !SlidingWindows.slidingLayers(keys).test(layer);
             case GLM5_NEXT ->
                     IntStream.range(layer, blocks)
                             .filter(attention)
@@ -70,15 +77,15 @@ final class SplitPoints {
     private boolean loads(int first, int end) {
         List<IntPredicate> required =
                 switch (keys.architecture()) {
-                    case STEP35, MIMO2 ->
-                            List.of(layer ->
-                                    keys.ofLayer("attention.sliding_window_pattern", layer) != 0);
                     case GLM5_NEXT, QWEN4EXP -> List.of(attention, attention.negate());
                     case DEEPSEEK4 -> List.of(sparse::hasCompressedIndexer);
                     case DEEPSEEK41 -> List.of(this::isKvSource);
                     case MINIMAX_M3 ->
                             List.of(layer -> layer >= keys.get("leading_dense_block_count"));
-                    default -> List.of();
+                    default ->
+                            SlidingWindows.isUsed(keys)
+                                    ? List.of(SlidingWindows.slidingLayers(keys))
+                                    : List.of();
                 };
         return required.stream().allMatch(kind -> IntStream.range(first, end).anyMatch(kind));
     }

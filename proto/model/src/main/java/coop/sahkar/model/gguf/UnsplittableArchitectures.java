@@ -35,7 +35,6 @@ final class UnsplittableArchitectures {
                     "internlm2",
                     "jais",
                     "jais2",
-                    "laguna",
                     "maincoder",
                     "minicpm",
                     "minicpm3",

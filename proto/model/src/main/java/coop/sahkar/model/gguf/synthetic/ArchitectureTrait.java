@@ -86,6 +86,12 @@ enum ArchitectureTrait {
     KDA,
     /** Layers attend to the hidden states that earlier layers have saved. */
     ATTENTION_RESIDUALS,
+    /** The attention output has a gate. */
+    ATTENTION_GATE,
+    /** Experts work in a narrower space, and residual connections have weights per element. */
+    LATENT_EXPERTS,
+    /** Every fourth layer has no RoPE, and the later of those read an earlier one's KV cache. */
+    SHARED_KV,
     /** Multi-axis RoPE. */
     MROPE,
     /** Logits are scaled by a required metadata value. */
@@ -140,6 +146,8 @@ enum ArchitectureTrait {
             case NEMOTRON_H ->
                     EnumSet.of(MAMBA, SINGLE_SUBLAYER, UNGATED, NO_FEED_FORWARD_NORM, LAYER_NORMS);
             case QWEN35 -> EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM, MTP);
+            case MUSE_GLIMMER ->
+                    EnumSet.of(HEAD_NORMS, POST_NORMS, ATTENTION_GATE, SLIDING_WINDOW, LOGIT_SCALE);
             default -> {
                 Set<ArchitectureTrait> traits = ofMoe(architecture);
                 traits.add(EXPERTS_ONLY);
@@ -202,6 +210,14 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(POST_ATTENTION_NORM, MTP));
                 yield traits;
             }
+            case HY_V3 ->
+                    EnumSet.of(
+                            EXPERT_LENGTH,
+                            SHARED_EXPERT,
+                            LEADING_DENSE,
+                            HEAD_NORMS,
+                            ROUTER_BIAS,
+                            MTP);
             default -> ofLargeMoe(architecture);
         };
     }
@@ -210,7 +226,7 @@ enum ArchitectureTrait {
     private static Set<ArchitectureTrait> ofLargeMoe(Architecture architecture) {
         Set<ArchitectureTrait> traits = distinctiveTraits(architecture);
         traits.add(EXPERT_LENGTH);
-        if (architecture != Architecture.MIMO2) {
+        if (architecture != Architecture.MIMO2 && architecture != Architecture.MUSE_SPARK) {
             traits.add(SHARED_EXPERT);
         }
         return traits;
@@ -262,6 +278,18 @@ enum ArchitectureTrait {
                             COMPRESSED_ATTENTION,
                             INDEXER,
                             HYPER_CONNECTIONS);
+            case MUSE_SPARK ->
+                    EnumSet.of(
+                            ROUTER_BIAS,
+                            HEAD_NORMS,
+                            ATTENTION_GATE,
+                            SLIDING_WINDOW,
+                            LOGIT_SCALE,
+                            LATENT_EXPERTS);
+            case LAGUNA ->
+                    EnumSet.of(
+                            LEADING_DENSE, ROUTER_BIAS, HEAD_NORMS, ATTENTION_GATE, SLIDING_WINDOW);
+            case MISTRAL_LARGE4 -> EnumSet.of(LEADING_DENSE, LATENT_ATTENTION, INDEXER, SHARED_KV);
             case KIMI_K3 ->
                     EnumSet.of(
                             LEADING_DENSE, ROUTER_BIAS, LATENT_ATTENTION, KDA, ATTENTION_RESIDUALS);

@@ -9,6 +9,7 @@ import coop.sahkar.model.gguf.ValueType;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /** Generates the metadata and tensor list of a random model for each architecture. */
@@ -50,11 +51,18 @@ final class RandomArchitecture {
     private static final long ALTUP_INPUTS = 4;
     private static final long LAUREL_RANK = 64;
 
-    /** llama.cpp's id for sigmoid expert gating. */
+    // llama.cpp's ids for expert gating functions
+    private static final int SOFTMAX_GATING = 1;
     private static final int SIGMOID_GATING = 2;
 
     /** step35 and mimo2: one in this many layers has no sliding window. */
     private static final int WINDOW_PATTERN_LENGTH = 3;
+
+    /** Muse and laguna: the same; mistral-large4: one in this many layers has no RoPE. */
+    private static final int GLOBAL_LAYER_INTERVAL = 4;
+
+    private static final float LOGIT_LIMIT = 20;
+    private static final float YARN_FACTOR = 4;
 
     private final RandomModel model;
     private final Architecture architecture;
@@ -144,12 +152,58 @@ final class RandomArchitecture {
 
     private void putLayerKeys(MetadataBuilder keys, String prefix) {
         putAttentionKeys(keys, prefix);
+        putGlobalLayerKeys(keys, prefix);
         recurrentBlocks.putKeys(keys, prefix);
         sparseAttention.putKeys(keys, prefix);
         streams.putKeys(keys, prefix);
     }
 
+    /** Writes the keys that tell every fourth layer from the others, as the converters do. */
+    private void putGlobalLayerKeys(MetadataBuilder keys, String prefix) {
+        switch (architecture) {
+            case MUSE_GLIMMER, MUSE_SPARK ->
+                    // The pattern counts back from the last layer.
+                    keys.array(
+                                    prefix + "attention.sliding_window_pattern",
+                                    ValueType.BOOL,
+                                    flags(block ->
+                                            (model.blocks() - 1 - block) % GLOBAL_LAYER_INTERVAL
+                                                    != 0))
+                            .f32(prefix + "rope.freq_base_swa", ROPE_BASE)
+                            .f32(prefix + "final_logit_softcapping", LOGIT_LIMIT);
+            case LAGUNA ->
+                    // No key has the pattern. Layers with full attention use YaRN on half a head.
+                    keys.u32s(prefix + "attention.head_count", blocks().map(this::heads))
+                            .u32(prefix + "rope.dimension_count", model.headLength() / 2)
+                            .u32(prefix + "rope.dimension_count_swa", model.headLength())
+                            .text(prefix + "rope.scaling.type", "yarn")
+                            .f32(prefix + "rope.scaling.factor", YARN_FACTOR);
+            case MISTRAL_LARGE4 ->
+                    keys.array(
+                                    prefix + "attention.rope_pattern",
+                                    ValueType.BOOL,
+                                    flags(block -> ropeLength(block) > 0))
+                            .u32s(prefix + "attention.kv_source_map", blocks().map(this::kvSource))
+                            .f32(prefix + "attention.layer_norm_epsilon", NORM_EPSILON)
+                            .f32(prefix + "final_logit_softcapping", LOGIT_LIMIT)
+                            .u32(prefix + "expert_gating_func", SOFTMAX_GATING);
+            default -> {}
+        }
+    }
+
+    private List<MetadataValue> flags(IntPredicate ofBlock) {
+        return blocks().<MetadataValue>mapToObj(
+                        block -> new MetadataValue.BoolValue(ofBlock.test(block)))
+                .toList();
+    }
+
     private void putSpecialKeys(MetadataBuilder keys, String prefix) {
+        if (has(ArchitectureTrait.LATENT_EXPERTS)) {
+            keys.u32(prefix + "moe_latent_size", expertWidth())
+                    .f32(prefix + "post_norm_epsilon", NORM_EPSILON)
+                    .f32(prefix + "expert_weights_scale", 1)
+                    .flag(prefix + "expert_weights_norm", true);
+        }
         if (has(ArchitectureTrait.LEADING_DENSE)) {
             keys.u32(prefix + "leading_dense_block_count", LEADING_DENSE_BLOCKS)
                     .u32(prefix + "expert_shared_count", 1)
@@ -179,12 +233,8 @@ final class RandomArchitecture {
             keys.array(
                             prefix + "attention.sliding_window_pattern",
                             ValueType.BOOL,
-                            blocks().<MetadataValue>mapToObj(block ->
-                                            new MetadataValue.BoolValue(headFactor(block) > 1))
-                                    .toList())
-                    .u32s(
-                            prefix + "attention.head_count",
-                            blocks().map(block -> headFactor(block) * model.heads()))
+                            flags(block -> headFactor(block) > 1))
+                    .u32s(prefix + "attention.head_count", blocks().map(this::heads))
                     .u32s(
                             prefix + "attention.head_count_kv",
                             blocks().map(block -> headFactor(block) * model.kvHeads()));
@@ -296,7 +346,7 @@ final class RandomArchitecture {
             recurrentBlocks.addTensors(prefix);
         } else {
             if (has(ArchitectureTrait.LATENT_ATTENTION)) {
-                latentAttention(prefix);
+                latentAttention(prefix, block);
             } else if (!has(ArchitectureTrait.COMPRESSED_ATTENTION)) {
                 attention(prefix, block);
             }
@@ -316,6 +366,9 @@ final class RandomArchitecture {
         }
         if (has(ArchitectureTrait.HALF_SWA_HEADS)) {
             f32Tensor("rope_freqs.weight", 1, NORM_DEVIATION, List.of((long) model.headLength()));
+        }
+        if (has(ArchitectureTrait.SHARED_KV)) {
+            f32Tensor("rope_freqs.weight", 1, NORM_DEVIATION, List.of(ropeLength() / 2L));
         }
         if (perLayerWidth() > 0) {
             long totalWidth = (long) perLayerWidth() * model.blocks();
@@ -380,6 +433,24 @@ final class RandomArchitecture {
         return architecture == Architecture.GLM5_NEXT ? 0 : model.headLength();
     }
 
+    private int ropeLength(int block) {
+        boolean global = (block + 1) % GLOBAL_LAYER_INTERVAL == 0;
+        return has(ArchitectureTrait.SHARED_KV) && global ? 0 : ropeLength();
+    }
+
+    /** The layer whose KV cache a layer reads. */
+    private int kvSource(int block) {
+        return has(ArchitectureTrait.SHARED_KV) && ropeLength(block) == 0
+                ? GLOBAL_LAYER_INTERVAL - 1
+                : block;
+    }
+
+    /** A layer's query heads. laguna's sliding-window layers have more, but no more KV heads. */
+    private int heads(int block) {
+        boolean more = architecture == Architecture.LAGUNA && block % GLOBAL_LAYER_INTERVAL != 0;
+        return (more ? 2 : headFactor(block)) * model.heads();
+    }
+
     private int headLength(int block) {
         int interval = isSmallGemma4() ? SMALL_FULL_ATTENTION_INTERVAL : FULL_ATTENTION_INTERVAL;
         boolean fullAttention =
@@ -403,30 +474,34 @@ final class RandomArchitecture {
         return 2 * model.headLength();
     }
 
-    private void latentAttention(String prefix) {
+    private void latentAttention(String prefix, int block) {
         long heads = model.heads();
         long length = model.headLength();
         norm(prefix + "attn_norm", model.width());
-        if (model.blocks() == DEEPSEEK_LITE_BLOCKS) {
+        if (model.blocks() == DEEPSEEK_LITE_BLOCKS || has(ArchitectureTrait.SHARED_KV)) {
             matrix(prefix + "attn_q.weight", model.width(), 2 * heads * length);
         } else {
             matrix(prefix + "attn_q_a.weight", model.width(), latentWidth());
             norm(prefix + "attn_q_a_norm", latentWidth());
             matrix(prefix + "attn_q_b.weight", latentWidth(), 2 * heads * length);
         }
-        matrix(prefix + "attn_kv_a_mqa.weight", model.width(), latentWidth() + ropeLength());
-        norm(prefix + "attn_kv_a_norm", latentWidth());
-        matrix(prefix + "attn_k_b.weight", 2 * length - ropeLength(), latentWidth(), heads);
+        if (kvSource(block) == block) {
+            matrix(
+                    prefix + "attn_kv_a_mqa.weight",
+                    model.width(),
+                    latentWidth() + ropeLength(block));
+            norm(prefix + "attn_kv_a_norm", latentWidth());
+        }
+        matrix(prefix + "attn_k_b.weight", 2 * length - ropeLength(block), latentWidth(), heads);
         matrix(prefix + "attn_v_b.weight", latentWidth(), length, heads);
         matrix(prefix + "attn_output.weight", heads * length, model.width());
     }
 
     private void attention(String prefix, int block) {
         int headLength = headLength(block);
-        int headFactor = headFactor(block);
-        int heads = headFactor * model.heads();
+        int heads = heads(block);
         int queries = heads * headLength;
-        int keys = headFactor * model.kvHeads() * headLength;
+        int keys = headFactor(block) * model.kvHeads() * headLength;
         if (!has(ArchitectureTrait.NO_ATTENTION_NORM)) {
             norm(prefix + "attn_norm", model.width());
         }
@@ -440,6 +515,13 @@ final class RandomArchitecture {
         }
         headNorms(prefix, headLength, queries, keys);
         matrix(prefix + "attn_output.weight", queries, model.width());
+        if (has(ArchitectureTrait.ATTENTION_GATE)) {
+            // Laguna XS and S have a gate per head, and the others one per element.
+            matrix(
+                    prefix + "attn_gate.weight",
+                    model.width(),
+                    architecture == Architecture.LAGUNA ? heads : queries);
+        }
         if (has(ArchitectureTrait.OUTPUT_BIAS)) {
             bias(prefix + "attn_output.bias", model.width());
         }
@@ -494,10 +576,13 @@ final class RandomArchitecture {
         feedForwardNorm(prefix);
         f32Tensor(prefix + "ffn_gate_inp.weight", 0, rowDeviation, List.of(width, count));
         if (!has(ArchitectureTrait.UNGATED)) {
-            matrix(prefix + "ffn_gate_exps.weight", width, inner, count);
+            matrix(prefix + "ffn_gate_exps.weight", expertWidth(), inner, count);
         }
-        matrix(prefix + "ffn_up_exps.weight", width, inner, count);
-        matrix(prefix + "ffn_down_exps.weight", inner, width, count);
+        matrix(prefix + "ffn_up_exps.weight", expertWidth(), inner, count);
+        matrix(prefix + "ffn_down_exps.weight", inner, expertWidth(), count);
+        if (has(ArchitectureTrait.LATENT_EXPERTS)) {
+            latentExperts(prefix);
+        }
         if (block < streams.hashLayers()) {
             List<Long> shape = List.of((long) model.expertsUsed(), (long) model.vocabulary());
             tensors.add(
@@ -508,7 +593,8 @@ final class RandomArchitecture {
                             (count - 1) / 2f,
                             0));
         } else if (has(ArchitectureTrait.ROUTER_BIAS)) {
-            f32Tensor(prefix + "exp_probs_b.bias", 0, BIAS_DEVIATION, List.of(count));
+            String name = architecture == Architecture.HY_V3 ? "exp_probs_b" : "exp_probs_b.bias";
+            f32Tensor(prefix + name, 0, BIAS_DEVIATION, List.of(count));
         }
         if (has(ArchitectureTrait.EXPERT_BIAS)) {
             bias(prefix + "ffn_gate_inp.bias", count);
@@ -526,6 +612,27 @@ final class RandomArchitecture {
             matrix(prefix + "ffn_up_shexp.weight", width, sharedFeedForward());
             matrix(prefix + "ffn_down_shexp.weight", sharedFeedForward(), width);
         }
+    }
+
+    private void latentExperts(String prefix) {
+        matrix(prefix + "ffn_latent_down.weight", model.width(), expertWidth());
+        matrix(prefix + "ffn_latent_up.weight", expertWidth(), model.width());
+        norm(prefix + "ffn_pre_exp_norm", expertWidth());
+        norm(prefix + "ffn_post_exp_norm", expertWidth());
+        for (String name :
+                List.of(
+                        "post_ffw_norm",
+                        "attn_resid_alpha",
+                        "attn_resid_beta",
+                        "ffn_resid_alpha",
+                        "ffn_resid_beta")) {
+            norm(prefix + name, model.width());
+        }
+    }
+
+    /** The length of an expert's input and output. */
+    private int expertWidth() {
+        return has(ArchitectureTrait.LATENT_EXPERTS) ? model.width() / 2 : model.width();
     }
 
     private void feedForwardNorm(String prefix) {

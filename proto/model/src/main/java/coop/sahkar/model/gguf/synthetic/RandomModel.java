@@ -138,6 +138,8 @@ public record RandomModel(
         return new RandomModel(
                 architecture,
                 RandomRecurrentBlocks.isHybrid(traits)
+                                || traits.contains(ArchitectureTrait.SHARED_KV)
+                                || architecture == Architecture.LAGUNA
                         ? 3 * RandomRecurrentBlocks.ATTENTION_INTERVAL
                         : blocks,
                 TEST_WIDTH,

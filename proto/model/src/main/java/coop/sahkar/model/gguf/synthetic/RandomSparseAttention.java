@@ -22,6 +22,7 @@ final class RandomSparseAttention {
     private static final int SQRT_SOFTPLUS_GATING = 4;
     private static final float COMPRESSED_ROPE_BASE = 160_000;
     private static final float DEVIATION = 0.5f;
+    private static final float SSMAX_SLOPE = 0.2f;
 
     /** deepseek41: the last layer with a cache of its own, which also selects the candidates. */
     private static final int CANDIDATE_LAYER = 5;
@@ -49,7 +50,7 @@ final class RandomSparseAttention {
                 .u32(indexer + "key_length", KEY_LENGTH)
                 .u32(indexer + "top_k", topK);
         switch (architecture) {
-            case GLM_DSA, GLM5_NEXT -> {
+            case GLM_DSA, GLM5_NEXT, MISTRAL_LARGE4 -> {
                 // Unlike other per-layer arrays, this one has no entries for MTP layers.
                 keys.u32s(
                         indexer + "types",
@@ -110,6 +111,10 @@ final class RandomSparseAttention {
         if (generator.has(ArchitectureTrait.COMPRESSED_ATTENTION)) {
             compressedAttention(prefix, block);
         }
+        boolean mistral = architecture == Architecture.MISTRAL_LARGE4;
+        if (mistral) {
+            scalableSoftmax(prefix + "attn_ssmax", model.heads());
+        }
         if (!generator.has(ArchitectureTrait.INDEXER) || !hasIndexer(block)) {
             return;
         }
@@ -121,7 +126,10 @@ final class RandomSparseAttention {
             generator.norm(prefix + "indexer.k_norm", KEY_LENGTH);
             return;
         }
-        generator.matrix(prefix + "indexer.attn_q_b.weight", generator.latentWidth(), queries);
+        generator.matrix(
+                prefix + "indexer.attn_q_b.weight",
+                mistral ? width : generator.latentWidth(),
+                queries);
         generator.matrix(prefix + "indexer.proj.weight", width, heads());
         if (generator.has(ArchitectureTrait.LATENT_ATTENTION)) {
             generator.matrix(prefix + "indexer.attn_k.weight", width, KEY_LENGTH);
@@ -133,7 +141,17 @@ final class RandomSparseAttention {
             positionBias(prefix + "indexer_compressor", KEY_LENGTH, GROUP);
         } else if (architecture == Architecture.DEEPSEEK4) {
             compressor(prefix + "indexer_compressor", KEY_LENGTH, GROUP);
+        } else if (mistral) {
+            generator.norm(prefix + "indexer.q_norm", width);
+            generator.bias(prefix + "indexer.q_norm.bias", width);
+            scalableSoftmax(prefix + "indexer.ssmax", heads());
         }
+    }
+
+    /** SSMax scales each head's queries by a linear function of the position's logarithm. */
+    private void scalableSoftmax(String name, long heads) {
+        generator.f32Tensor(name + ".weight", SSMAX_SLOPE, SSMAX_SLOPE / 2, List.of(heads));
+        generator.bias(name + ".bias", heads);
     }
 
     private void compressedAttention(String prefix, int block) {
@@ -181,7 +199,7 @@ final class RandomSparseAttention {
 
     private boolean hasIndexer(int block) {
         return switch (architecture) {
-            case GLM_DSA -> block % 3 != 2;
+            case GLM_DSA, MISTRAL_LARGE4 -> block % 3 != 2;
             // The fourth layer with attention reuses the selection of the third.
             case GLM5_NEXT -> block != 4 * RandomRecurrentBlocks.ATTENTION_INTERVAL - 1;
             case MINIMAX_M3 -> block >= RandomArchitecture.LEADING_DENSE_BLOCKS;
