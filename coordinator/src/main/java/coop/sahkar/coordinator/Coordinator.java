@@ -61,6 +61,7 @@ import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -658,6 +659,13 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     public boolean readsImages(String modelId) {
         ModelRecord model = log.state().models().get(modelId);
         return model != null && model.manifest().readsImages();
+    }
+
+    @Override
+    public boolean allWorkersHave(String model, Capability capability) {
+        return log.state().modelsNamed(model).stream()
+                .flatMap(found -> liveness.holders(found.id()).values().stream())
+                .allMatch(worker -> worker.traits().has(capability));
     }
 
     @Override

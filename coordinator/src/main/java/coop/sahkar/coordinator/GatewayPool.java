@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
@@ -100,6 +101,15 @@ public interface GatewayPool {
 
     /** True if the model with this id has a projector. */
     boolean readsImages(String modelId);
+
+    /**
+     * True if no worker that holds layers of the model lacks the capability.
+     *
+     * @param model the model's id or unique name
+     */
+    default boolean allWorkersHave(String model, Capability capability) {
+        return true;
+    }
 
     PoolStatus status();
 

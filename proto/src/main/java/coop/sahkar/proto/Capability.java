@@ -29,7 +29,9 @@ public enum Capability {
     /** It downloads shards that it is not yet told to load. */
     PREFETCH("downloads ahead of a change", "upgrade it"),
     /** It computes probes of its shards, and recomputes those of other workers as a witness. */
-    LAYER_CHECKS("checks by witnesses", "upgrade it");
+    LAYER_CHECKS("checks by witnesses", "upgrade it"),
+    /** Its stages pass on a reasoning limit, and its tails enforce it. */
+    REASONING_BUDGET("reasoning budgets", "upgrade it");
 
     private final String description;
     private final String remedy;

@@ -344,7 +344,8 @@ public final class WorkerNode implements AutoCloseable {
                     GROWING_RESERVATIONS,
                     LAZY_TABLES,
                     PREFETCH,
-                    LAYER_CHECKS ->
+                    LAYER_CHECKS,
+                    REASONING_BUDGET ->
                     true;
         };
     }

@@ -301,6 +301,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         .setModelId(ticket.modelId())
                         .setPromptTokens(prepared.prompt().length)
                         .setHistoryRewritten(prepared.historyRewritten())
+                        .setReasoningBudgetApplied(prepared.sampling().reasoningLimit() != null)
                         .addAllRoute(ticket.stages().stream().map(Wire::toWire).toList());
         if (request.getRequest().getChat().getToolsCount() > 0) {
             started.setCallSyntax(template.callSyntax().toWire());

@@ -7,6 +7,7 @@ import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
@@ -17,6 +18,7 @@ import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
 import coop.sahkar.worker.prompt.Conversation;
 import coop.sahkar.worker.prompt.MarkerEscaper;
+import coop.sahkar.worker.prompt.ReasoningLimits;
 import coop.sahkar.worker.prompt.RejectedRequestException;
 import coop.sahkar.worker.ring.SamplingAdapter;
 import coop.sahkar.worker.stage.Sampling;
@@ -107,7 +109,8 @@ public record PreparedRequest(
                             .formatted(committed.length, limit));
         }
         return new PreparedRequest(
-                sampling.startingAt(prompt.length),
+                withReasoningLimit(
+                        sampling.startingAt(prompt.length), request, ticket, prompt, model),
                 prompt,
                 committed,
                 limit,
@@ -115,6 +118,22 @@ public record PreparedRequest(
                 drafter(request, prompt, vocabulary),
                 tokenized.historyRewritten(),
                 tokenized.content());
+    }
+
+    /** A budget applies only if the ticket guarantees that every stage of the route knows it. */
+    private static Sampling withReasoningLimit(
+            Sampling sampling,
+            GenerateRequest request,
+            Ticket ticket,
+            int[] prompt,
+            HeadHost.HeadModel model) {
+        Optional<Sampling.ReasoningLimit> limit =
+                ReasoningBudgets.mayApply(request)
+                                && ticket.required().contains(Capability.REASONING_BUDGET)
+                        ? ReasoningLimits.of(
+                                request, prompt, model.chatTemplate(), model.vocabulary())
+                        : Optional.empty();
+        return sampling.toBuilder().reasoningLimit(limit.orElse(null)).build();
     }
 
     /**
@@ -149,7 +168,9 @@ public record PreparedRequest(
 
     private static void checkCapabilities(GenerateRequest request, Ticket ticket)
             throws RejectedRequestException {
-        Optional<Problem> outOfRange = ExtendedSampling.check(request.getSampling());
+        Optional<Problem> outOfRange =
+                ExtendedSampling.check(request.getSampling())
+                        .or(() -> ReasoningBudgets.check(request.getReasoningBudget()));
         if (outOfRange.isPresent()) {
             throw new RejectedRequestException(outOfRange.get());
         }

@@ -8,6 +8,7 @@ import java.lang.foreign.MemorySegment;
 import java.util.BitSet;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
@@ -15,7 +16,8 @@ import org.jspecify.annotations.Nullable;
  * Selects a token: applies logit bias, bans and the {@link SamplerChain}, then takes the argmax or
  * samples. If the grammar rejects the result, selection runs again on the tokens that the grammar
  * allows, with another random number: checking one token is cheap, checking all is not. A banned
- * token is selected only if the grammar allows no other.
+ * token is selected only if the grammar allows no other. At the limit of a reasoning budget, the
+ * {@link ReasoningTracker}'s tokens take the place of the selected ones.
  *
  * <p>llama.cpp's final sampling step is not used: it depends on the C++ standard library of the
  * build, and every tail must select the same token. {@link PositionRandom} and {@link
@@ -33,6 +35,8 @@ final class LlamaSampler implements TokenSampler {
     private final BitSet endTokens = new BitSet();
     private final SamplerChain chain;
     private final @Nullable TokenGrammar grammar;
+    private final @Nullable ReasoningTracker reasoning;
+    private final boolean lazyGrammar;
     private boolean closed;
 
     /**
@@ -54,6 +58,12 @@ final class LlamaSampler implements TokenSampler {
                 sampling.grammar().isEmpty()
                         ? null
                         : new TokenGrammar(calls, vocabulary, candidates, tokenText, sampling);
+        Sampling.ReasoningLimit limit = sampling.reasoningLimit();
+        reasoning =
+                limit == null
+                        ? null
+                        : new ReasoningTracker(limit, sampling.grammarFrom(), tokenText);
+        lazyGrammar = limit != null && limit.lazyGrammar();
         sampling.logitBias().forEach((token, added) -> biasPenalties.put(token, -added));
         sampling.logitBias().forEach((token, added) -> banned.set(token, added <= LogitBias.BAN));
         sampling.stop().tokens().forEach(endTokens::set);
@@ -103,10 +113,23 @@ final class LlamaSampler implements TokenSampler {
         require(position >= 0 && position <= history.length, "history is shorter than position");
         double uniform = PositionRandom.uniform(sampling.seed(), position);
         int unconstrained = select(logits, position, history, uniform, null);
-        if (grammar == null) {
-            return unconstrained;
+        OptionalInt forced = OptionalInt.empty();
+        int grammarFrom = sampling.grammarFrom();
+        if (reasoning != null) {
+            reasoning.advanceTo(position, history);
+            forced = reasoning.forcedToken();
+            if (lazyGrammar) { // The limit may have cut off a tool call that was drafted in
+                               // reasoning.
+                grammarFrom = Math.max(grammarFrom, reasoning.afterLastForced());
+            }
         }
-        grammar.advanceTo(position, history);
+        if (grammar == null || (lazyGrammar && forced.isPresent())) {
+            return forced.orElse(unconstrained);
+        }
+        grammar.advanceTo(grammarFrom, position, history);
+        if (forced.isPresent() && grammar.allows(forced.getAsInt())) {
+            return forced.getAsInt();
+        }
         return grammar.allows(unconstrained)
                 ? unconstrained
                 : select(

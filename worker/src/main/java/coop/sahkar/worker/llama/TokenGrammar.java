@@ -22,7 +22,6 @@ final class TokenGrammar implements AutoCloseable {
     private final Candidates candidates;
     private final MemorySegment sampler;
     private final IntFunction<byte[]> tokenText;
-    private final int firstPosition;
     private Utf8State utf8 = Utf8State.BETWEEN_CHARACTERS;
     private int[] accepted = new int[64];
     private int count;
@@ -43,7 +42,6 @@ final class TokenGrammar implements AutoCloseable {
         this.calls = calls;
         this.tokenText = tokenText;
         this.candidates = candidates;
-        this.firstPosition = sampling.grammarFrom();
         sampler = parse(vocabulary, sampling.grammar());
         if (allowsEverything(sampler)) {
             requireParsed(vocabulary, sampling.grammar());
@@ -89,11 +87,11 @@ final class TokenGrammar implements AutoCloseable {
     }
 
     /**
-     * Advances the state over the tokens before {@code position}.
+     * Advances the state over the tokens from {@code firstPosition} up to {@code position}.
      *
      * @throws IllegalStateException if the grammar does not allow them
      */
-    void advanceTo(int position, int[] history) {
+    void advanceTo(int firstPosition, int position, int[] history) {
         int targetCount = Math.max(0, position - firstPosition);
         int common = Math.min(count, targetCount);
         if (count > targetCount

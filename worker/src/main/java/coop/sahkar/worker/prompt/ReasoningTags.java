@@ -12,13 +12,22 @@ import java.util.Optional;
  *
  * @param contentHeader for a model that writes messages with headers, what starts a message of
  *     content; {@link HarmonyTranslator} then inserts the tags. Empty for other models.
+ * @param block what the model itself writes around its reasoning
  */
-public record ReasoningTags(String begin, String end, String contentHeader) {
+public record ReasoningTags(String begin, String end, String contentHeader, Block block) {
+    /**
+     * The delimiters of a reasoning block in a model's untranslated output.
+     *
+     * @param ends each of them closes a block; a reasoning budget forces the first
+     */
+    public record Block(String start, List<String> ends) {}
+
     static final ReasoningTags GEMMA = new ReasoningTags("<|channel>thought", "<channel|>");
 
     static final ReasoningTags MINIMAX_M3 = new ReasoningTags("<mm:think>", "</mm:think>");
     static final ReasoningTags KIMI_K3 =
-            new ReasoningTags("<|open|>think<|sep|>", "<|close|>think<|sep|>");
+            new ReasoningTags(
+                    "<|open|>think<|sep|>", "<|close|>think<|sep|>", KimiSections.CONTENT_BEGIN);
 
     private static final List<ReasoningTags> KNOWN =
             List.of(
@@ -30,18 +39,39 @@ public record ReasoningTags(String begin, String end, String contentHeader) {
                     new ReasoningTags("<|START_THINKING|>", "<|END_THINKING|>"),
                     new ReasoningTags("<|inner_prefix|>", "<|inner_suffix|>"));
 
-    /** The reasoning header in a template, and the content header of that format. */
-    private static final List<Map.Entry<String, String>> HEADERS =
+    private static final ReasoningTags HARMONY =
+            withHeaders("<|channel|>analysis<|message|>", "<|end|>", "<|channel|>final<|message|>");
+    private static final ReasoningTags MUSE =
+            withHeaders(" to=self<|message|>", "<|eom|>", " to=user<|message|>");
+    private static final ReasoningTags SOLAR_OPEN =
+            withHeaders("<|think|>", "<|end|>", "<|content|>");
+
+    /** The reasoning header in a template, and the tags of that format. */
+    private static final List<Map.Entry<String, ReasoningTags>> HEADERS =
             List.of(
-                    Map.entry("<|channel|>analysis", "<|channel|>final<|message|>"), // Harmony
-                    Map.entry(" to=self<|message|>", " to=user<|message|>"), // Muse
-                    Map.entry("<|begin|>assistant<|think|>", "<|content|>")); // Solar Open
+                    Map.entry("<|channel|>analysis", HARMONY),
+                    Map.entry(" to=self<|message|>", MUSE),
+                    Map.entry("<|begin|>assistant<|think|>", SOLAR_OPEN));
 
     /** How many trailing prompt tokens are searched for the opening tag. */
-    private static final int LOOKBACK_TOKENS = 16;
+    static final int LOOKBACK_TOKENS = 16;
 
     private ReasoningTags(String begin, String end) {
-        this(begin, end, "");
+        this(begin, end, "", new Block(begin, List.of(end)));
+    }
+
+    /** For a model that may start its content without closing its reasoning. */
+    private ReasoningTags(String begin, String end, String contentBegin) {
+        this(begin, end, "", new Block(begin, List.of(end, contentBegin)));
+    }
+
+    private static ReasoningTags withHeaders(
+            String reasoningHeader, String messageEnd, String contentHeader) {
+        return new ReasoningTags(
+                HarmonyTranslator.REASONING_BEGIN,
+                HarmonyTranslator.REASONING_END,
+                contentHeader,
+                new Block(reasoningHeader, List.of(messageEnd, contentHeader)));
     }
 
     /** Detects the tags in a chat template's source. */
@@ -52,11 +82,7 @@ public record ReasoningTags(String begin, String end, String contentHeader) {
         }
         return HEADERS.stream()
                 .filter(headers -> template.contains(headers.getKey()))
-                .map(headers ->
-                        new ReasoningTags(
-                                HarmonyTranslator.REASONING_BEGIN,
-                                HarmonyTranslator.REASONING_END,
-                                headers.getValue()))
+                .map(Map.Entry::getValue)
                 .findFirst()
                 .or(() -> KNOWN.stream().filter(tags -> template.contains(tags.end)).findFirst());
     }

@@ -4,13 +4,16 @@ import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
+import coop.sahkar.proto.v1.ReasoningLimitMessage;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.stage.Sampling;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /** Converts sampling parameters to and from protobuf, and validates their ranges. */
 public final class SamplingAdapter {
@@ -42,7 +45,19 @@ public final class SamplingAdapter {
                                 wire.getForcedFrom(), List.copyOf(wire.getForcedList())))
                 .stop(new Sampling.Stop(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()))
                 .extended(fromWire(wire.getExtended()))
+                .reasoningLimit(
+                        wire.hasReasoningLimit() ? fromWire(wire.getReasoningLimit()) : null)
                 .build();
+    }
+
+    private static Sampling.ReasoningLimit fromWire(ReasoningLimitMessage wire) {
+        return new Sampling.ReasoningLimit(
+                wire.getTokens(),
+                wire.getStartTag(),
+                List.copyOf(wire.getEndTagsList()),
+                List.copyOf(wire.getForcedList()),
+                wire.getOpenAt(),
+                wire.getLazyGrammar());
     }
 
     private static Sampling.Extended fromWire(ExtendedSamplingMessage wire) {
@@ -64,8 +79,18 @@ public final class SamplingAdapter {
     }
 
     public static SamplingMessage toWire(Sampling sampling) {
-        return SamplingMessage.newBuilder()
-                .setTemperature(sampling.temperature())
+        SamplingMessage.Builder wire = SamplingMessage.newBuilder();
+        Sampling.ReasoningLimit limit = sampling.reasoningLimit();
+        if (limit != null) {
+            wire.getReasoningLimitBuilder()
+                    .setTokens(limit.tokens())
+                    .setStartTag(limit.startTag())
+                    .addAllEndTags(limit.endTags())
+                    .addAllForced(limit.forced())
+                    .setOpenAt(limit.openAt())
+                    .setLazyGrammar(limit.lazyGrammar());
+        }
+        return wire.setTemperature(sampling.temperature())
                 .setTopK(sampling.topK())
                 .setTopP(sampling.topP())
                 .setMinP(sampling.minP())
@@ -132,7 +157,22 @@ public final class SamplingAdapter {
                 .or(() -> checkGrammar(sampling))
                 .or(() -> checkForced(sampling.forced(), vocabularySize))
                 .or(() -> checkStop(sampling.stop(), vocabularySize))
+                .or(() -> checkReasoningLimit(sampling.reasoningLimit(), vocabularySize))
                 .or(() -> ExtendedSampling.check(toWire(sampling.extended())));
+    }
+
+    private static Optional<Problem> checkReasoningLimit(
+            Sampling.@Nullable ReasoningLimit limit, int vocabularySize) {
+        if (limit == null) {
+            return Optional.empty();
+        }
+        if (limit.forced().isEmpty() || !inVocabulary(limit.forced(), vocabularySize)) {
+            return Optional.of(
+                    Problem.inField(
+                            ReasoningBudgets.END_TAGS_FIELD,
+                            "The model has no tokens for the end tag of the reasoning budget."));
+        }
+        return ReasoningBudgets.checkTags(limit.startTag(), limit.endTags());
     }
 
     private static Optional<Problem> checkLogprobs(int logprobs) {

@@ -4,6 +4,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.SortedMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sampling parameters. Ranges are validated where requests enter the pool.
@@ -27,6 +28,7 @@ import java.util.SortedMap;
  * @param forced tokens that are emitted first, regardless of their probability
  * @param stop the stop tokens and the minimum length
  * @param extended the samplers that older workers do not support
+ * @param reasoningLimit null if reasoning is unlimited
  */
 public record Sampling(
         float temperature,
@@ -46,7 +48,8 @@ public record Sampling(
         boolean embedding,
         Forced forced,
         Stop stop,
-        Extended extended) {
+        Extended extended,
+        @Nullable ReasoningLimit reasoningLimit) {
     /**
      * Further samplers; {@code ExtendedSamplingMessage} defines each parameter.
      *
@@ -103,6 +106,15 @@ public record Sampling(
         static final Stop MODEL_DEFAULT = new Stop(List.of(), 0);
     }
 
+    /** A reasoning budget; {@code ReasoningLimitMessage} defines each parameter. */
+    public record ReasoningLimit(
+            int tokens,
+            String startTag,
+            List<String> endTags,
+            List<Integer> forced,
+            int openAt,
+            boolean lazyGrammar) {}
+
     /** Returns true if the token at this position must not end the generation. */
     public boolean isBelowMinTokens(int position) {
         return position < (long) grammarFrom + stop.minTokens;
@@ -139,7 +151,8 @@ public record Sampling(
                 .embedding(embedding)
                 .forced(forced)
                 .stop(stop)
-                .extended(extended);
+                .extended(extended)
+                .reasoningLimit(reasoningLimit);
     }
 
     /** Starts from greedy sampling, with every filter and penalty off. */
@@ -162,6 +175,7 @@ public record Sampling(
         private Forced forced = Forced.NONE;
         private Stop stop = Stop.MODEL_DEFAULT;
         private Extended extended = Extended.OFF;
+        private @Nullable ReasoningLimit reasoningLimit;
 
         private Builder() {}
 
@@ -255,6 +269,11 @@ public record Sampling(
             return this;
         }
 
+        public Builder reasoningLimit(@Nullable ReasoningLimit value) {
+            reasoningLimit = value;
+            return this;
+        }
+
         public Sampling build() {
             return new Sampling(
                     temperature,
@@ -274,7 +293,8 @@ public record Sampling(
                     embedding,
                     forced,
                     stop,
-                    extended);
+                    extended,
+                    reasoningLimit);
         }
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -146,19 +147,19 @@ public final class ResumeTokens {
 
     private static Ticket withAccount(Ticket ticket, String account) {
         return new Ticket(
-                        ticket.session(),
-                        ticket.epoch(),
-                        ticket.modelId(),
-                        ticket.blockCount(),
-                        ticket.stages(),
-                        account,
-                        ticket.maxPositions(),
-                        ticket.expiresAtMillis(),
-                        ticket.generation(),
-                        ticket.extendedSampling())
-                .withServedBy(ticket.servedBy())
-                .withKv(ticket.kv())
-                .withImages(ticket.images());
+                ticket.session(),
+                ticket.epoch(),
+                ticket.modelId(),
+                ticket.blockCount(),
+                ticket.stages(),
+                account,
+                ticket.maxPositions(),
+                ticket.expiresAtMillis(),
+                ticket.generation(),
+                ticket.required(),
+                ByteString.EMPTY,
+                ticket.servedBy(),
+                ticket.kv());
     }
 
     /** Hashes the caller, the request and every field of the token except its proof. */

@@ -6,6 +6,7 @@ import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
 import coop.sahkar.proto.v1.ChatImage;
@@ -88,6 +89,10 @@ public final class RequestRules {
         Problem prediction = checkSize("prediction", utf8Bytes(request.getPrediction()));
         if (prediction != null) {
             return prediction;
+        }
+        Problem budget = ReasoningBudgets.check(request.getReasoningBudget()).orElse(null);
+        if (budget != null) {
+            return budget;
         }
         Problem stop = checkStop(request.getStopList());
         return stop != null ? stop : checkSampling(request.getSampling());

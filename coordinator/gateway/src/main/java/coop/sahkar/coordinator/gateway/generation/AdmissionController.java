@@ -103,14 +103,16 @@ public final class AdmissionController {
     /** Selects a route. If the estimated size exceeds the context, retries without a size. */
     public static RouteResult selectRoute(RouteSelector routes, RouteQuery request) {
         RouteResult result = routes.select(request);
-        boolean tooLong =
-                result instanceof RouteResult.NoRoute(var problem, var _)
-                        && problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
         // The estimate counts bytes, so the request may still fit. The head counts tokens and
         // decides.
-        return tooLong && request.positions() > 0
+        return isTooLong(result) && request.positions() > 0
                 ? routes.select(request.withPositions(0))
                 : result;
+    }
+
+    static boolean isTooLong(RouteResult result) {
+        return result instanceof RouteResult.NoRoute(var problem, var _)
+                && problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
     }
 
     /**
@@ -279,7 +281,7 @@ public final class AdmissionController {
                     "%d generations are running, as many as this coordinator allows; try again soon."
                             .formatted(maxRunning));
         }
-        RouteResult result = selectRoute(pool.routes(), entry.request());
+        RouteResult result = BudgetRouting.selectRoute(pool, entry.request());
         long now = clockMillis.getAsLong();
         if (result instanceof RouteResult.NoRoute(var problem, var outlook)) {
             if (outlook == RouteOutlook.LOADING

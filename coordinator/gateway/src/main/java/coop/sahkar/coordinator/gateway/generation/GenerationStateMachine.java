@@ -8,7 +8,6 @@ import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
-import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
@@ -499,7 +498,7 @@ public final class GenerationStateMachine {
                                 null,
                                 0,
                                 "",
-                                Capabilities.neededBy(request),
+                                BudgetRouting.needs(request, plan.ticket()),
                                 request.getServedByList(),
                                 KvTerms.FIXED)
                         .withImages(hasImages);

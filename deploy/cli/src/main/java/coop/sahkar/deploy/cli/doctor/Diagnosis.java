@@ -338,7 +338,8 @@ public final class Diagnosis {
                             GROWING_RESERVATIONS,
                             LAZY_TABLES,
                             PREFETCH,
-                            LAYER_CHECKS ->
+                            LAYER_CHECKS,
+                            REASONING_BUDGET ->
                             false;
                 });
         return missing;
