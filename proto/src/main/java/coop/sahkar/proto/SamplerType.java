@@ -23,6 +23,20 @@ public enum SamplerType {
         return name().toLowerCase(Locale.ROOT);
     }
 
+    /** Finds a sampler by any of llama.cpp's spellings, such as {@code Top-K} or {@code temp}. */
+    public static Optional<SamplerType> parse(String name) {
+        String letters = name.strip().toLowerCase(Locale.ROOT).replaceAll("[-_]", "");
+        return switch (letters) {
+            case "typ", "typical", "typicalp" -> Optional.of(TYP_P);
+            case "nucleus" -> Optional.of(TOP_P);
+            case "temp" -> Optional.of(TEMPERATURE);
+            default ->
+                    Arrays.stream(values())
+                            .filter(type -> type.wireName().replace("_", "").equals(letters))
+                            .findFirst();
+        };
+    }
+
     /** The sampler with this {@link #wireName}, if any. */
     public static Optional<SamplerType> named(String name) {
         return Arrays.stream(values()).filter(type -> type.wireName().equals(name)).findFirst();

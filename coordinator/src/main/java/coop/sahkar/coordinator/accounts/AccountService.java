@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.accounts;
 
+import java.util.Map;
+import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -437,6 +439,17 @@ public final class AccountService extends AdminServiceBase {
     public String setContextLength(Caller caller, String name, int tokens) {
         String modelId = resolveModel(name).id();
         act(caller, new SetContextLength(modelId, tokens));
+        return modelId;
+    }
+
+    /**
+     * Changes a model's request defaults, and returns the model's id.
+     *
+     * @param changes values by name; an empty one removes an operator's value
+     */
+    public String changeDefaults(Caller caller, String name, Map<String, String> changes) {
+        String modelId = resolveModel(name).id();
+        act(caller, new ChangeDefaults(modelId, DefaultsChange.normalize(changes)));
         return modelId;
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.liveness.DonorStatus;
@@ -189,7 +190,8 @@ public final class PoolStatusView {
                     .filter(_ -> coverage.getMissingCount() == 0)
                     .ifPresent(coverage::setLayout);
             status.addModels(
-                    coverage.setOnDisks(holders.isOnDisks(model.id()))
+                    coverage.setDefaults(defaults(state, presence, model))
+                            .setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
@@ -247,7 +249,7 @@ public final class PoolStatusView {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         return state.models().values().stream()
-                .map(m -> modelStatus(state, m, availability(state, presence, m)))
+                .map(m -> modelStatus(state, m, availability(state, presence, m)).build())
                 .toList();
     }
 
@@ -287,6 +289,11 @@ public final class PoolStatusView {
 
     private ModelFacts facts(ModelRecord model) {
         return facts.computeIfAbsent(model.id(), _ -> ModelFacts.of(model));
+    }
+
+    private ModelDefaultsStatus defaults(
+            PoolState state, SortedMap<String, WorkerPresence> presence, ModelRecord model) {
+        return DefaultsView.of(model, facts(model).card(), state.placement(), presence.values());
     }
 
     private boolean isFailing(ModelRecord model, Availability availability) {
@@ -414,7 +421,8 @@ public final class PoolStatusView {
     }
 
     /** A model is ready if it has a complete route and no fault. */
-    private ModelStatus modelStatus(PoolState state, ModelRecord model, Availability availability) {
+    private ModelStatus.Builder modelStatus(
+            PoolState state, ModelRecord model, Availability availability) {
         Readiness readiness = availability.readiness();
         boolean failing = isFailing(model, availability);
         MarkedText explanation =
@@ -444,12 +452,11 @@ public final class PoolStatusView {
                 .setPinned(model.pinned())
                 .setNameIsTaken(!model.phase().hasName())
                 .setLicence(facts(model).card().licence())
-                .putAllSampling(facts(model).card().sampling())
+                .putAllSampling(DefaultsView.recommended(model, facts(model).card()))
                 .setFirstLoad(model.phase().isIncomplete())
                 .setVision(model.manifest().readsImages())
                 .setExpiresAtMillis(state.expiresAtMillis(model))
                 .setNeededBytes(neededBytes(state, model))
-                .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)
-                .build();
+                .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION);
     }
 }

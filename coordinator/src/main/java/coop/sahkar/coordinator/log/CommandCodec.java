@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.log;
 
+import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.command.Command;
@@ -80,6 +81,7 @@ public final class CommandCodec {
             case WithdrawModel c -> entry.setWithdrawModel(c.modelId());
             case ScheduleWithdrawal c -> entry.setGiveNotice(EntryAdapter.write(c));
             case SetContextLength c -> entry.setSetContextLength(EntryAdapter.write(c));
+            case ChangeDefaults c -> entry.setChangeDefaults(EntryAdapter.write(c));
             case SetPinned c -> entry.setSetPinned(EntryAdapter.write(c));
             case UseModel c -> entry.setUseModel(EntryAdapter.write(c));
             case CompletePublication c -> entry.setCompletePublication(EntryAdapter.write(c));
@@ -148,6 +150,7 @@ public final class CommandCodec {
             case WITHDRAW_MODEL -> new WithdrawModel(entry.getWithdrawModel());
             case GIVE_NOTICE -> EntryAdapter.read(entry.getGiveNotice());
             case SET_CONTEXT_LENGTH -> EntryAdapter.read(entry.getSetContextLength());
+            case CHANGE_DEFAULTS -> EntryAdapter.read(entry.getChangeDefaults());
             case SET_PINNED -> EntryAdapter.read(entry.getSetPinned());
             case USE_MODEL -> EntryAdapter.read(entry.getUseModel());
             case COMPLETE_PUBLICATION -> EntryAdapter.read(entry.getCompletePublication());

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.log;
 
+import coop.sahkar.proto.v1.DefaultsEntry;
+import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
@@ -161,6 +163,14 @@ final class EntryAdapter {
 
     static SetContextLength read(ContextLengthEntry s) {
         return new SetContextLength(s.getModelId(), s.getTokens());
+    }
+
+    static DefaultsEntry write(ChangeDefaults c) {
+        return DefaultsEntry.newBuilder().setModelId(c.modelId()).setChanges(c.changes()).build();
+    }
+
+    static ChangeDefaults read(DefaultsEntry c) {
+        return new ChangeDefaults(c.getModelId(), c.getChanges());
     }
 
     static DraftModelEntry write(SetDraftModel s) {

@@ -186,6 +186,7 @@ public final class SnapshotCodec {
                 .setGoneAtMillis(model.withdrawnAtMillis())
                 .setDraftModel(model.draftModelId())
                 .setContextTokens(model.contextTokens())
+                .setDefaults(model.defaults())
                 .build();
     }
 
@@ -196,6 +197,7 @@ public final class SnapshotCodec {
                 .withWithdrawalAt(entry.getGoneAtMillis())
                 .withDraftModel(entry.getDraftModel())
                 .withContextTokens(entry.getContextTokens())
+                .withDefaults(entry.getDefaults())
                 .withPinned(!entry.getOnDemand())
                 .withPhase(
                         entry.getPhase().isEmpty()

@@ -83,8 +83,11 @@ public final class FeatureLevel {
     /** Adds the names, dates and API keys of members' devices. */
     public static final int DEVICE_NAMES = 20;
 
+    /** Adds request defaults per model, and gives a new model those of its file. */
+    public static final int MODEL_DEFAULTS = 21;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = DEVICE_NAMES;
+    public static final int SUPPORTED = MODEL_DEFAULTS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

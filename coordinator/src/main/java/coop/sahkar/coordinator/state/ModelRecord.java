@@ -15,6 +15,8 @@ import java.util.stream.Stream;
  * @param withdrawnAtMillis the Unix time of its withdrawal; 0 if none is scheduled
  * @param draftModelId the published draft model for speculative decoding; empty for none
  * @param contextTokens the context length that an operator has set; 0 for the policy's
+ * @param defaults its request defaults, as {@code name=value} pairs; {@code file=on} adds its
+ *     file's
  * @param pinned whether it stays loaded when another model needs its memory
  * @param phase whether it has been served, and whether its name refers to it
  * @param usage its recent requests, which are not recorded while it is pinned
@@ -28,6 +30,7 @@ public record ModelRecord(
         long withdrawnAtMillis,
         String draftModelId,
         int contextTokens,
+        String defaults,
         boolean pinned,
         PublicationPhase phase,
         ModelUsage usage) {
@@ -50,6 +53,7 @@ public record ModelRecord(
                 0,
                 "",
                 0,
+                "",
                 true,
                 PublicationPhase.CURRENT,
                 ModelUsage.NONE);
@@ -66,6 +70,7 @@ public record ModelRecord(
                 unixMillis,
                 draftModelId,
                 contextTokens,
+                defaults,
                 pinned,
                 phase,
                 usage);
@@ -82,6 +87,7 @@ public record ModelRecord(
                 withdrawnAtMillis,
                 modelId,
                 contextTokens,
+                defaults,
                 pinned,
                 phase,
                 usage);
@@ -98,6 +104,23 @@ public record ModelRecord(
                 withdrawnAtMillis,
                 draftModelId,
                 tokens,
+                defaults,
+                pinned,
+                phase,
+                usage);
+    }
+
+    public ModelRecord withDefaults(String newDefaults) {
+        return new ModelRecord(
+                manifest,
+                footprint,
+                sources,
+                minStages,
+                publishedAtMillis,
+                withdrawnAtMillis,
+                draftModelId,
+                contextTokens,
+                newDefaults,
                 pinned,
                 phase,
                 usage);
@@ -142,6 +165,7 @@ public record ModelRecord(
                 withdrawnAtMillis,
                 draftModelId,
                 contextTokens,
+                defaults,
                 pinned,
                 phase,
                 usage);
@@ -179,6 +203,7 @@ public record ModelRecord(
                 withdrawnAtMillis,
                 draftModelId,
                 contextTokens,
+                defaults,
                 newPinned,
                 newPhase,
                 newUsage);

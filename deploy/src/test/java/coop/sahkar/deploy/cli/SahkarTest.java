@@ -435,8 +435,8 @@ class SahkarTest {
                     {"context large", "", "such as 32768 or 32k"},
                     {"context large 0", "", "such as 32768 or 32k"},
                     {"context large 32k", "--none", "or use --none"},
-                    {"withdraw one other", "", "Only draft and context take a value"},
-                    {"keep one", "--none", "Only draft and context take a value"}
+                    {"withdraw one other", "", "Only draft, context and defaults take a value"},
+                    {"keep one", "--none", "Only draft, context and defaults take a value"}
                 }) {
             String line = "models %s %s".formatted(testCase[0], testCase[1]).strip();
             InProcessCli.Run result = runIsolated(line.split(" +"));

@@ -112,6 +112,9 @@ public final class EntryText {
             case "context_length" ->
                     "set the context length of {subject} to "
                             + (entry.has("value") ? "{value}" : "the policy's");
+            case "defaults" ->
+                    "set the request defaults of {subject} to "
+                            + (entry.has("value") ? "{value}" : "none");
             case "pinned" ->
                     entry.text("value").equals("on") ? "pinned {subject}" : "unpinned {subject}";
             case "move_name" -> "moved a model's name to {subject}";

@@ -372,7 +372,9 @@ class AccessTableTest {
                     switch (endpoint.name()) {
                         case "Accounts/RevokeKey" -> "key_id: '%s'".formatted(keyId);
                         case "Accounts/SetPinned" -> "model: 'tiny' pinned: true";
-                        case "Accounts/SetContextLength", "Accounts/SetDraftModel" ->
+                        case "Accounts/SetContextLength",
+                                "Accounts/ChangeDefaults",
+                                "Accounts/SetDraftModel" ->
                                 "model: 'tiny'";
                         case "RestrictedGeneration/Embed" ->
                                 generates ? "model: 'tiny' texts: 'hi'" : "";

@@ -116,6 +116,13 @@ public sealed interface Command {
      */
     record SetContextLength(String modelId, int tokens) implements Command {}
 
+    /**
+     * Changes a model's request defaults.
+     *
+     * @param changes {@code name=value} pairs, separated by spaces; an empty value removes its name
+     */
+    record ChangeDefaults(String modelId, String changes) implements Command {}
+
     /** Activates a new placement. Refused unless it was derived from the active one. */
     record AdoptPlacement(Placement placement) implements Command {}
 

@@ -78,6 +78,8 @@ final class ActionRecorder {
             case SetContextLength set ->
                     modelSetting(
                             Action.CONTEXT_LENGTH, set.modelId(), ActionRecorder::contextLength);
+            case Command.ChangeDefaults change ->
+                    modelSetting(Action.DEFAULTS, change.modelId(), ModelRecord::defaults);
             case SetPinned set ->
                     modelSetting(
                             Action.PINNED, set.modelId(), model -> model.pinned() ? "on" : "off");

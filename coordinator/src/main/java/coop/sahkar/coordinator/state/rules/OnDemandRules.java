@@ -30,8 +30,7 @@ final class OnDemandRules {
                                                 command.waiting())));
     }
 
-    private static RuleResult update(
-            PoolState state, String modelId, UnaryOperator<ModelRecord> change) {
+    static RuleResult update(PoolState state, String modelId, UnaryOperator<ModelRecord> change) {
         ModelRecord model = state.models().get(modelId);
         if (model == null) {
             return RuleResult.refuse(

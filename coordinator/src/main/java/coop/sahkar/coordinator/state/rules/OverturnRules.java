@@ -80,6 +80,8 @@ final class OverturnRules {
                             state,
                             new SetPinned(subject, text(json, "before").equals("on")),
                             actor);
+            // Only the overturn is recorded, as for an invitation.
+            case "defaults" -> DefaultsRules.replace(state, subject, text(json, "before"));
             case "exclude_worker" -> MotionRules.run(state, new ReadmitWorker(subject), actor);
             case "readmit_worker" ->
                     MotionRules.run(

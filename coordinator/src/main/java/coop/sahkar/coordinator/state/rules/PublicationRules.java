@@ -84,6 +84,7 @@ final class PublicationRules {
                                 ? model.contextTokens()
                                 : Math.min(
                                         previous.contextTokens(), model.manifest().contextLength()))
+                .withDefaults(DefaultsRules.inherit(model, previous))
                 .withDraftModel(takesDraft ? previous.draftModelId() : model.draftModelId());
     }
 

@@ -51,6 +51,7 @@ final class RecordEntry {
         DRAFT_MODEL,
         CONTEXT_LENGTH,
         PINNED,
+        DEFAULTS,
         EXCLUDE_WORKER,
         READMIT_WORKER,
         FORGET_WORKER,

@@ -179,6 +179,7 @@ public final class Transition {
             case ScheduleWithdrawal notice -> WithdrawalRules.schedule(state, notice);
             case SetDraftModel set -> DraftModelRules.set(state, set);
             case SetContextLength set -> ContextLengthRules.set(state, set);
+            case Command.ChangeDefaults change -> DefaultsRules.change(state, change);
             case AdoptPlacement adopt -> adoptPlacement(state, adopt.placement());
             case AddTicketKey add -> addTicketKey(state, add.key());
             case SetPolicy set ->
@@ -275,10 +276,11 @@ public final class Transition {
                 known != null
                         ? known.republished(publish.sources(), publish.minStages())
                         : new ModelRecord(
-                                publish.manifest(),
-                                publish.sources(),
-                                publish.minStages(),
-                                publish.atMillis());
+                                        publish.manifest(),
+                                        publish.sources(),
+                                        publish.minStages(),
+                                        publish.atMillis())
+                                .withDefaults(DefaultsRules.initial(state));
         return PublicationRules.publish(state, record, publish);
     }
 

@@ -240,7 +240,7 @@ public class TransitionPropertyTest {
                     random.nextBoolean()
                             ? draftModel(random, state)
                             : onDemand(random, model, state);
-            case 33 -> new SetContextLength(model.id(), random.nextInt(3) * 200);
+            case 33 -> modelSetting(model.id(), random.nextInt(3));
             case 36 -> new CreateInvitation(invitation(random));
             case 37 -> new RevokeInvitation("inv-" + random.nextInt(9));
             case 38, 39 -> signUp(random);
@@ -560,6 +560,12 @@ public class TransitionPropertyTest {
         SortedMap<String, List<AssignedShard>> assignments = new TreeMap<>();
         assignments.put(worker, List.of(shard));
         return new Placement(parent + 1, parent, assignments);
+    }
+
+    private static Command modelSetting(String modelId, int value) {
+        return value == 1
+                ? new Command.ChangeDefaults(modelId, "file= top_k=20")
+                : new SetContextLength(modelId, value * 200);
     }
 
     private static Command onDemand(Random random, ModelManifest model, PoolState state) {

@@ -2,6 +2,8 @@ package coop.sahkar.coordinator.state.rules;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.log.ManifestReader;
@@ -59,6 +61,38 @@ class PublicationRulesTest {
         assertThat(publish(SECOND, Naming.UNIQUE)).contains("--replace");
         assertThat(publish(FIRST, Naming.UNIQUE)).isEmpty();
         assertThat(record(FIRST).pinned()).isFalse();
+    }
+
+    private void upgrade() {
+        apply(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "", FeatureLevel.MODEL_DEFAULTS, "")));
+        apply(new Command.RaiseLevel(FeatureLevel.MODEL_DEFAULTS));
+    }
+
+    @Test
+    void onlyAModelPublishedAfterTheUpgradeUsesItsFilesDefaults() {
+        publish(FIRST, Naming.UNIQUE);
+        upgrade();
+        publish(FIRST, Naming.UNIQUE);
+        assertThat(record(FIRST).defaults()).isEmpty();
+
+        apply(new Command.ChangeDefaults(FIRST.id(), "reasoning_budget=9"));
+        publish(SECOND, Naming.REPLACE);
+        apply(new CompletePublication(SECOND.id(), 2_000));
+        assertThat(record(SECOND).defaults()).isEqualTo("file=on reasoning_budget=9");
+    }
+
+    @Test
+    void turningTheFilesDefaultsOffSurvivesRepublishingAndReplacing() {
+        upgrade();
+        publish(FIRST, Naming.UNIQUE);
+        apply(new Command.ChangeDefaults(FIRST.id(), "file=off"));
+        publish(FIRST, Naming.UNIQUE);
+        publish(SECOND, Naming.REPLACE);
+        apply(new CompletePublication(SECOND.id(), 2_000));
+
+        assertThat(record(SECOND).defaults()).isEqualTo("file=off");
     }
 
     @Test

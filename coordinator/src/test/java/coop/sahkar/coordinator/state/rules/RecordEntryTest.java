@@ -154,6 +154,18 @@ class RecordEntryTest {
         assertThat(refusalToOverturn("sign_up")).contains("expel");
     }
 
+    @Test
+    void overturningAChangeOfDefaultsRestoresTheEarlierOnes() {
+        writeHistory(FeatureLevel.MODEL_DEFAULTS);
+        String id = model("tiny", 2).id();
+        act(new Command.ChangeDefaults(id, "top_k= temperature=2"));
+        assertThat(state.modelsNamed(id).getFirst().defaults()).isEqualTo("file=on temperature=2");
+
+        adopt("p9", new Motion(Motion.Kind.OVERTURN, Integer.toString(record().size() - 1)));
+
+        assertThat(state.modelsNamed(id).getFirst().defaults()).isEqualTo("file=on top_k=20");
+    }
+
     @ParameterizedTest
     @ValueSource(ints = {FeatureLevel.SPLIT_POINTS, FeatureLevel.MEMBER_RIGHTS})
     void aVoteWithdrawsAPublishedModelThatAlsoHasAnApproval(int level) {
@@ -203,6 +215,9 @@ class RecordEntryTest {
             keyApproval();
         }
         state = RecordRules.restored(state, now);
+        if (level >= FeatureLevel.MEMBER_RIGHTS) {
+            act(new Command.ChangeDefaults(model("tiny", 2).id(), "top_k=20 file=on"));
+        }
     }
 
     private void accounts() {

@@ -2,12 +2,13 @@ package coop.sahkar.model.capacity;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.List;
+import coop.sahkar.proto.ModelDefaults;
 import com.google.protobuf.ByteString;
 import coop.sahkar.model.gguf.MetadataBuilder;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
-import java.util.Map;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
@@ -63,9 +64,49 @@ class PoolCapacityTest {
                         .u32("general.sampling.top_k", 20)
                         .build()
                         .encoded();
-        assertThat(ModelCard.of(metadata))
-                .isEqualTo(new ModelCard("mit", Map.of("temperature", 0.6, "top_k", 20.0)));
+        ModelCard card = ModelCard.of(metadata);
+        assertThat(card.licence()).isEqualTo("mit");
+        assertThat(card.sampling()).hasToString("temperature=0.6 top_k=20");
         assertThat(ModelCard.of(Arrays.copyOf(metadata, metadata.length - 1)))
-                .isEqualTo(new ModelCard("", Map.of()));
+                .isEqualTo(new ModelCard("", ModelDefaults.NONE, List.of()));
+    }
+
+    @Test
+    void aModelCardReadsEveryKeyOfLlamaServerAndNamesThoseThatCannotApply() {
+        ModelCard card =
+                ModelCard.of(
+                        new MetadataBuilder()
+                                .text("general.sampling.temp", "0.25")
+                                .f32("general.sampling.top_k", 20)
+                                .f32("general.sampling.top_p", Double.NaN)
+                                .u32s("general.sampling.min_p", IntStream.of(1))
+                                .f32("general.sampling.xtc_probability", 0.5)
+                                .f32("general.sampling.xtc_threshold", 7)
+                                .f32("general.sampling.penalty_repeat", 1.05)
+                                .text("general.sampling.sequence", "Temp;adaptive_p;topk;top-k")
+                                .u32("general.sampling.mirostat", 2)
+                                .build());
+
+        assertThat(card.sampling())
+                .hasToString(
+                        "temperature=0.25 top_k=20 repetition_penalty=1.05 penalty_window=64"
+                                + " xtc_probability=0.5 samplers=temperature;top_k");
+        assertThat(card.unapplied())
+                .map(line -> line.replaceAll(".*general\\.sampling\\.(\\w+).*", "$1"))
+                .containsExactly("top_p", "min_p", "xtc_threshold", "sequence", "mirostat");
+    }
+
+    @Test
+    void aPenaltyWindowOfZeroInAFileTurnsItsPenaltyOff() {
+        ModelCard card =
+                ModelCard.of(
+                        new MetadataBuilder()
+                                .f32("general.sampling.penalty_repeat", 1.05)
+                                .u32("general.sampling.penalty_last_n", 0)
+                                .u32("general.sampling.mirostat", 0)
+                                .build());
+
+        assertThat(card.sampling().isEmpty()).isTrue();
+        assertThat(card.unapplied()).isEmpty();
     }
 }

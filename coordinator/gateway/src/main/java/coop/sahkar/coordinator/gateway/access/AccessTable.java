@@ -298,6 +298,12 @@ public final class AccessTable {
                             .grpc(AccountsGrpc.getSetPinnedMethod())
                             .reason(OPTIONAL)
                             .level(FeatureLevel.ON_DEMAND),
+                    forOperators("Set a model's defaults", "sets a model's defaults")
+                            .post("/v1/models/{id}/defaults")
+                            .delete("/v1/models/{id}/defaults")
+                            .grpc(AccountsGrpc.getChangeDefaultsMethod())
+                            .reason(OPTIONAL)
+                            .level(FeatureLevel.MODEL_DEFAULTS),
                     forOperators("Set a draft model", "sets a draft model")
                             .grpc(AccountsGrpc.getSetDraftModelMethod())
                             .reason(OPTIONAL)

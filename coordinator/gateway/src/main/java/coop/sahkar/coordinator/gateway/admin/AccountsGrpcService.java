@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import coop.sahkar.proto.v1.ChangeDefaultsReply;
+import coop.sahkar.proto.v1.ChangeDefaultsRequest;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
@@ -243,6 +245,19 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                             .setModelId(modelId)
                             .setTokens(r.getTokens())
                             .build();
+                });
+    }
+
+    @Override
+    public void changeDefaults(ChangeDefaultsRequest r, StreamObserver<ChangeDefaultsReply> out) {
+        respond(
+                out,
+                caller -> {
+                    String modelId =
+                            accessControl
+                                    .accounts()
+                                    .changeDefaults(caller, r.getModel(), r.getChangesMap());
+                    return ChangeDefaultsReply.newBuilder().setModelId(modelId).build();
                 });
     }
 

@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import java.util.stream.Collectors;
+import tools.jackson.databind.JsonNode;
+import java.util.HashMap;
+import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpMethod;
@@ -81,6 +85,13 @@ public final class OperatorRoutes {
                                 request -> pin(request, true),
                                 HttpMethod.DELETE,
                                 request -> pin(request, false))),
+                "/v1/models/{id}/defaults",
+                new AdminEndpoint(
+                        Map.of(
+                                HttpMethod.POST,
+                                request -> changeDefaults(request, readDefaults(request)),
+                                HttpMethod.DELETE,
+                                request -> changeDefaults(request, ModelDefaults.removeAll()))),
                 "/v1/workers/{id}",
                 new AdminEndpoint(Map.of(HttpMethod.DELETE, this::forget)),
                 "/v1/workers/{id}/exclusion",
@@ -168,6 +179,38 @@ public final class OperatorRoutes {
     private HttpResponse pin(AdminRequest request, boolean pinned) {
         String id = accounts.setPinned(request.caller(), request.pathParam("id"), pinned);
         return Json.response(200, Json.object().put("id", id).put("pinned", pinned));
+    }
+
+    /** Null removes an operator's value. */
+    private static Map<String, String> readDefaults(AdminRequest request) {
+        Map<String, String> changes = new HashMap<>();
+        for (Map.Entry<String, JsonNode> field : request.body().object().properties()) {
+            JsonNode value = field.getValue();
+            changes.put(
+                    field.getKey(),
+                    value.isArray()
+                            ? value.valueStream()
+                                    .map(OperatorRoutes::text)
+                                    .collect(Collectors.joining(";"))
+                            : text(value));
+        }
+        return changes;
+    }
+
+    private static String text(JsonNode value) {
+        return value.isNull() ? "" : value.isString() ? value.stringValue() : value.toString();
+    }
+
+    private HttpResponse changeDefaults(AdminRequest request, Map<String, String> changes) {
+        String id = accounts.changeDefaults(request.caller(), request.pathParam("id"), changes);
+        ObjectNode json = Json.object().put("id", id);
+        poolStatus.get().getModelsList().stream()
+                .filter(model -> model.getModelId().equals(id))
+                .forEach(model ->
+                        json.putPOJO(
+                                "defaults",
+                                ModelDefaults.of(model.getDefaults().getValuesMap()).toJson()));
+        return Json.response(200, json);
     }
 
     private HttpResponse cancelWithdrawal(AdminRequest request) {

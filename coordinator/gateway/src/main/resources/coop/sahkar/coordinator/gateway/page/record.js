@@ -18,6 +18,7 @@ const REVERSIBLE_ACTIONS = [
   "change_tier",
   "context_length",
   "create_invitation",
+  "defaults",
   "draft_model",
   "exclude_worker",
   "issue_key",

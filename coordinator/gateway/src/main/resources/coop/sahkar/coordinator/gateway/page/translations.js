@@ -1109,6 +1109,10 @@ export const TEXTS = {
     "The context length of {subject} was set to: {value}",
     "{subject} की संदर्भ लंबाई अब यह है: {value}",
   ],
+  action_defaults: [
+    "The request defaults of {subject} were set to: {value}",
+    "{subject} के अनुरोधों के डिफ़ॉल्ट मान अब ये हैं: {value}",
+  ],
   action_draft_model: [
     "The draft model of {subject} was set to: {value}",
     "{subject} का ड्राफ़्ट मॉडल अब यह है: {value}",

@@ -1,5 +1,8 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.proto.v1.ChangeDefaultsRequest;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.files.FileErrors;
@@ -72,6 +75,8 @@ import picocli.CommandLine.Parameters;
             "",
             "A model's own context length replaces the policy setting pool.max_session_positions for it. To raise it, workers with enough memory reload the model with larger KV caches.",
             "",
+            "A model's defaults apply to the parameters that a request omits, in every API. A new model has the sampling values of its file. An operator can set temperature, top_k, top_p, min_p, typical_p, repetition_penalty, frequency_penalty, presence_penalty, penalty_window, xtc_probability, xtc_threshold, samplers and reasoning_budget; NAME=default removes such a value.",
+            "",
             "A coordinator keeps its copy of a model that the pool has forgotten, as after a restore. On its machine, the list shows such copies; 'sahkar publish' adopts one, and discard deletes it.",
             "",
             OperatorOptions.AUTH_HELP,
@@ -91,6 +96,9 @@ import picocli.CommandLine.Parameters;
             "  sahkar models withdraw old-model --notice 30d",
             "  sahkar models keep old-model                  cancel the withdrawal",
             "  sahkar models context large-model 128k        set the context length",
+            "  sahkar models defaults large-model            show its defaults",
+            "  sahkar models defaults large-model --file     use its file's sampling",
+            "  sahkar models defaults large-model temperature=0.6 reasoning_budget=4k",
             "  sahkar models draft large-model small-model   set the draft model",
             "  sahkar models draft large-model --none        remove the draft model"
         })
@@ -109,6 +117,7 @@ public final class ModelsCommand extends Subcommand {
         KEEP,
         DRAFT,
         CONTEXT,
+        DEFAULTS,
         PIN,
         UNPIN,
         FIT,
@@ -124,7 +133,7 @@ public final class ModelsCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "list",
             description =
-                    "list (the default), fit, disk, pin, unpin, rm (or withdraw), keep, draft, context or discard.")
+                    "list (the default), fit, disk, pin, unpin, rm (or withdraw), keep, draft, context, defaults or discard.")
     private Action action = Action.LIST;
 
     @Parameters(
@@ -137,18 +146,22 @@ public final class ModelsCommand extends Subcommand {
     private String model = "";
 
     @Parameters(
-            index = "2",
+            index = "2..*",
             paramLabel = "VALUE",
-            arity = "0..1",
-            defaultValue = "",
             description =
-                    "draft: the draft model's name or id. context and fit: the context length, such as 32768 or 32k.")
-    private String value = "";
+                    "draft: the draft model's name or id. context and fit: the context length, such as 32768 or 32k. defaults: any number of NAME=VALUE.")
+    private List<String> values = List.of();
 
     @Option(
             names = "--none",
-            description = "draft: remove the draft model. context: use the policy's limit.")
+            description =
+                    "draft: remove the draft model. context: use the policy's limit. defaults: remove all, including the file's.")
     private boolean none;
+
+    @Option(
+            names = "--file",
+            description = "defaults: use the file's sampling values instead of an operator's.")
+    private boolean file;
 
     @Option(
             names = {"--notice", "--in"},
@@ -162,12 +175,17 @@ public final class ModelsCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
+        if (action != Action.DEFAULTS && (file || values.size() > 1)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "Only defaults takes several values, or --file; see --help.");
+        }
         if (action != Action.DRAFT
+                && action != Action.DEFAULTS
                 && action != Action.CONTEXT
-                && (none || (action != Action.FIT && !value.isEmpty()))) {
+                && (none || (action != Action.FIT && !value().isEmpty()))) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Only draft and context take a value, or --none, and fit a context length; see --help.");
+                    "Only draft, context and defaults take a value, or --none, and fit a context length; see --help.");
         }
         return switch (action) {
             case LIST -> list();
@@ -176,6 +194,7 @@ public final class ModelsCommand extends Subcommand {
             case KEEP -> updateWithdrawal(true);
             case DRAFT -> setDraftModel();
             case CONTEXT -> setContextLength();
+            case DEFAULTS -> defaults();
             case PIN -> setPinned(true);
             case UNPIN -> setPinned(false);
             case FIT -> fit();
@@ -188,6 +207,65 @@ public final class ModelsCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE, "Specify the model; 'sahkar models' lists them.");
         }
+    }
+
+    private String value() {
+        return values.isEmpty() ? "" : values.getFirst();
+    }
+
+    private int defaults() {
+        requireModel();
+        ChangeDefaultsRequest request =
+                ChangeDefaultsRequest.newBuilder()
+                        .setModel(model)
+                        .putAllChanges(defaultsChanges())
+                        .build();
+        String name =
+                request.getChangesCount() == 0
+                        ? model
+                        : operator.call(stub -> stub.changeDefaults(request)).getModelId();
+        List<ModelCoverage> found =
+                ModelNames.match(
+                        name,
+                        operator.status().getModelsList(),
+                        ModelCoverage::getModelId,
+                        one -> !one.getNameIsTaken());
+        if (found.size() != 1) {
+            throw new CommandFailure(
+                    ExitCode.MODEL_NOT_FOUND,
+                    found.isEmpty()
+                            ? "No such model is published; 'sahkar models' lists them."
+                            : "Several models have this name; use the id of one.");
+        }
+        DefaultsReport report = new DefaultsReport(model, found.getFirst().getDefaults());
+        Map<String, Object> fields =
+                new LinkedHashMap<>(Map.of("id", found.getFirst().getModelId()));
+        fields.putAll(report.fields());
+        output.print(out(), () -> fields, report::text);
+        return ExitCode.OK;
+    }
+
+    private Map<String, String> defaultsChanges() {
+        if (none && file) {
+            throw new CommandFailure(ExitCode.USAGE, "Use either --file or --none.");
+        }
+        Map<String, String> changes =
+                new LinkedHashMap<>(none || file ? ModelDefaults.removeAll() : Map.of());
+        if (file) {
+            changes.put(ModelDefaults.FILE, "on");
+            changes.remove(DefaultParameter.REASONING_BUDGET.wireName());
+        }
+        for (String setting : values) {
+            int equals = setting.indexOf('=');
+            if (equals < 1) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "'%s' is not NAME=VALUE, such as temperature=0.6; see --help for that, --file and --none."
+                                .formatted(setting));
+            }
+            changes.put(setting.substring(0, equals), setting.substring(equals + 1));
+        }
+        return changes;
     }
 
     private int setPinned(boolean pinned) {
@@ -272,7 +350,7 @@ public final class ModelsCommand extends Subcommand {
 
     private int fit() throws InterruptedException {
         int tokens =
-                value.isEmpty()
+                value().isEmpty()
                         ? 0
                         : parseContext()
                                 .orElseThrow(() ->
@@ -335,7 +413,7 @@ public final class ModelsCommand extends Subcommand {
     }
 
     private OptionalInt parseContext() {
-        Matcher length = CONTEXT_LENGTH.matcher(value.replaceAll("[,_\\s]", ""));
+        Matcher length = CONTEXT_LENGTH.matcher(value().replaceAll("[,_\\s]", ""));
         if (!length.matches()) {
             return OptionalInt.empty();
         }
@@ -345,13 +423,13 @@ public final class ModelsCommand extends Subcommand {
 
     private int setDraftModel() {
         requireModel();
-        if (none != value.isEmpty()) {
+        if (none != value().isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Specify the draft model for %s, or use --none.".formatted(model));
         }
         SetDraftModelRequest request =
-                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(value).build();
+                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(value()).build();
         SetDraftModelReply reply = operator.call(stub -> stub.setDraftModel(request));
         String draftModelId = reply.getDraftModelId();
         output.print(
@@ -368,7 +446,7 @@ public final class ModelsCommand extends Subcommand {
     private int setContextLength() {
         requireModel();
         OptionalInt tokens = parseContext();
-        if (none ? !value.isEmpty() : tokens.isEmpty()) {
+        if (none ? !value().isEmpty() : tokens.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Specify the context length of %s, such as 32768 or 32k, or use --none."
@@ -469,6 +547,11 @@ public final class ModelsCommand extends Subcommand {
                         "%s: %s\n"
                                 .formatted(model.name(), MemoryEstimate.reducedContext(coverage)));
             }
+            new DefaultsReport(
+                            coverage.getNameIsTaken() ? model.id() : model.name(),
+                            coverage.getDefaults())
+                    .summary()
+                    .forEach(line -> explanations.append("%s: %s\n".formatted(model.name(), line)));
             Moves.describe(coverage)
                     .ifPresent(
                             move -> explanations.append("%s: %s\n".formatted(model.name(), move)));
@@ -540,6 +623,7 @@ public final class ModelsCommand extends Subcommand {
         fields.put("published_at", model.publishedAt().toString());
         fields.put("withdrawn_at", model.withdrawnAt().map(Instant::toString).orElse(null));
         fields.put("draft_model", model.draftModel().orElse(null));
+        fields.putAll(new DefaultsReport(model.name(), coverage.getDefaults()).fields());
         return fields;
     }
 }
