@@ -8,9 +8,10 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The samplers and output constraints that a pool shares with llama-server or vLLM. Immutable:
- * start with {@link #NONE}, and each method returns a copy. The pool validates the ranges. A
- * request skips an HTTP provider unless that {@code takes} each of the {@link #parameters}.
+ * The samplers, output constraints and limits that a pool shares with llama-server or vLLM.
+ * Immutable: start with {@link #NONE}, and each method returns a copy. The pool validates the
+ * ranges. A request skips an HTTP provider unless that {@code takes} each of the {@link
+ * #parameters}.
  */
 public final class ExtendedOptions {
     /** Everything is off. */
@@ -94,6 +95,23 @@ public final class ExtendedOptions {
     /** Constrains the output to a GBNF grammar. The request must have no format and no tools. */
     public ExtendedOptions grammar(String gbnf) {
         return set("grammar", gbnf);
+    }
+
+    /**
+     * Limits each reasoning block of a chat to this many tokens. At the limit the reasoning ends,
+     * and the model answers. 0 ends it at once, and {@link Integer#MAX_VALUE} lifts the limit that
+     * the pool's operator has set for the model.
+     */
+    public ExtendedOptions reasoningBudget(int tokens) {
+        return setCount("reasoning_budget_tokens", tokens, 0);
+    }
+
+    /**
+     * Sets a text that is added to the reasoning when it reaches its budget, such as "Time to
+     * answer."
+     */
+    public ExtendedOptions reasoningBudgetMessage(String text) {
+        return set("reasoning_budget_message", text);
     }
 
     /** Returns what is set, by the names of the HTTP API. */

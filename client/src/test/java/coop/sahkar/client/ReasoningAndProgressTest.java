@@ -11,6 +11,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.ProblemCode;
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -76,6 +77,35 @@ class ReasoningAndProgressTest {
                             new Progress(Phase.PREFILL, 0, 4));
             assertThat(pool.requests.get(0).getChat().getTemplateValuesMap())
                     .containsEntry("reasoning_effort", "\"high\"");
+        }
+    }
+
+    @Test
+    void aPoolGetsAReasoningBudgetOnlyIfOneIsSet() throws IOException {
+        FakePool.Script script =
+                (request, out) -> {
+                    out.onNext(FakePool.started());
+                    out.onNext(FakePool.finishedWithStop(0));
+                    out.onCompleted();
+                };
+        ExtendedOptions budget =
+                ExtendedOptions.NONE.reasoningBudget(0).reasoningBudgetMessage("Enough.");
+        try (FakePool pool = new FakePool(script);
+                InferenceClient client =
+                        InferenceClient.builder()
+                                .pool(pool.address())
+                                .time(TestDefaults.TIME)
+                                .build()) {
+            client.complete(REQUEST);
+            client.complete(REQUEST.with(GenerationOptions.builder().extended(budget).build()));
+
+            assertThat(pool.requests.get(0).hasReasoningBudget()).isFalse();
+            assertThat(pool.requests.get(1).getReasoningBudget())
+                    .isEqualTo(
+                            ReasoningBudget.newBuilder()
+                                    .setTokens(0)
+                                    .setMessage("Enough.")
+                                    .build());
         }
     }
 

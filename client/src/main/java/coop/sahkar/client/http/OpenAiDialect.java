@@ -24,6 +24,7 @@ import org.jspecify.annotations.Nullable;
  * @param service the provider's name in the client
  * @param key the API key; empty to send none
  * @param maxTokensField {@code max_tokens}, or the provider's name for that field
+ * @param reasoningBudgetField the provider's field for a reasoning budget, or {@code OBJECT.MEMBER}
  * @param streamUsage whether to request token usage at the end of a stream
  * @param continuation how the provider continues a partial assistant message
  * @param parameters the options that it supports beyond the common ones
@@ -33,10 +34,13 @@ record OpenAiDialect(
         String key,
         SortedMap<String, String> extraHeaders,
         String maxTokensField,
+        String reasoningBudgetField,
         boolean streamUsage,
         Continuation continuation,
         java.util.Set<String> parameters)
         implements Dialect {
+    static final String REASONING_BUDGET = "reasoning_budget_tokens";
+
     private static final Object SKIP_THOUGHT_SIGNATURE =
             Map.of("google", Map.of("thought_signature", "skip_thought_signature_validator"));
 
@@ -127,6 +131,11 @@ record OpenAiDialect(
         options.parameters().stream()
                 .filter(parameters::contains)
                 .forEach(name -> body.put(name, optional.get(name)));
+        Object budget = body.remove(REASONING_BUDGET);
+        if (budget != null) {
+            String[] path = reasoningBudgetField.split("\\.", 2);
+            body.put(path[0], path.length == 1 ? budget : Map.of(path[1], budget));
+        }
     }
 
     private List<Object> messages(

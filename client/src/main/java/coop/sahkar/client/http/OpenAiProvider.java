@@ -16,6 +16,7 @@ import java.util.TreeMap;
 public final class OpenAiProvider extends ServiceBuilder<OpenAiProvider> {
     private final SortedMap<String, String> headers = new TreeMap<>();
     private String lengthName = "max_tokens";
+    private String reasoningBudgetName = OpenAiDialect.REASONING_BUDGET;
     private boolean streamUsage = true;
     private Continuation continuation = Continuation.NONE;
 
@@ -51,6 +52,16 @@ public final class OpenAiProvider extends ServiceBuilder<OpenAiProvider> {
         return this;
     }
 
+    /**
+     * Declares that the service takes a reasoning budget, in this field: {@code
+     * reasoning_budget_tokens} for llama-server, {@code thinking_token_budget} for vLLM, and {@code
+     * reasoning.max_tokens} for OpenRouter. A dot names a member of an object.
+     */
+    public OpenAiProvider reasoningBudgetName(String value) {
+        reasoningBudgetName = value;
+        return takes(OpenAiDialect.REASONING_BUDGET);
+    }
+
     /** Omits {@code stream_options}, for services that reject it; token usage is then estimated. */
     public OpenAiProvider withoutStreamUsage() {
         streamUsage = false;
@@ -71,6 +82,7 @@ public final class OpenAiProvider extends ServiceBuilder<OpenAiProvider> {
                         key(),
                         headers,
                         lengthName,
+                        reasoningBudgetName,
                         streamUsage,
                         continuation,
                         parameters());

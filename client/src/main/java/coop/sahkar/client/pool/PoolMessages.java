@@ -44,12 +44,12 @@ final class PoolMessages {
         GenerationOptions options = call.request().options();
         GenerateRequest.Builder message =
                 input(call.request(), call.model(), call.delivered())
-                        .setSampling(PoolSampling.toMessage(options, call.seed()))
                         .setMaxTokens(call.maxTokens())
                         .setPrediction(options.prediction())
                         .setWithoutDrafts(!options.drafts())
                         .addAllStop(options.stop())
                         .addAllRequiredTools(requiredTools(call.request()));
+        PoolSampling.addTo(message, options, call.seed());
         if (call.request().format() instanceof AnswerFormat.JsonObject) {
             message.setJsonObject(true);
         } else if (call.request().format() instanceof AnswerFormat.JsonSchema format) {

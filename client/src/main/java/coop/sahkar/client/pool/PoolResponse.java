@@ -10,12 +10,14 @@ import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.Started;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import java.time.Duration;
@@ -31,6 +33,8 @@ import org.jspecify.annotations.Nullable;
  * lost mid-stream, the generation resumes through another one, after the text already received.
  */
 final class PoolResponse implements Answer {
+    private static final System.Logger LOG = System.getLogger(PoolResponse.class.getName());
+
     /** How long to look for another coordinator after losing one mid-stream. */
     private static final long RESUME_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
@@ -127,6 +131,7 @@ final class PoolResponse implements Answer {
             case STARTED -> {
                 ring.addDiscovered(event.getStarted().getCoordinatorsList());
                 output.onStarted(event.getStarted());
+                warnOfIgnoredBudget(event.getStarted());
                 promptTokens = event.getStarted().getPromptTokens();
                 latestProgress = Optional.of(new Progress(Progress.Phase.PREFILL, 0, promptTokens));
                 yield first
@@ -137,6 +142,16 @@ final class PoolResponse implements Answer {
             case FINISHED -> onFinished(event.getFinished());
             case PREFILLED, REROUTED, LEAVING, FAILED, EVENT_NOT_SET -> new AnswerEvent.Alive();
         };
+    }
+
+    private void warnOfIgnoredBudget(Started started) {
+        if (ReasoningBudgets.isLimited(request.getReasoningBudget())
+                && started.hasThoughts()
+                && !started.getReasoningBudgetApplied()) {
+            LOG.log(
+                    System.Logger.Level.WARNING,
+                    "The reasoning budget is not enforced, because the pool's coordinator or workers are too old; ask its operator to upgrade.");
+        }
     }
 
     private AnswerEvent onDelta(Delta delta) {

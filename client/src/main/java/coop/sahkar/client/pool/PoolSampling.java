@@ -6,12 +6,15 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.TokenLogprob;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.TokenChances;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 
 /** Converts sampling options to protobuf, and logprobs from it. */
@@ -33,12 +36,15 @@ final class PoolSampling {
                 .forEach((name, number) ->
                         fields.put(
                                 name, SamplingMessage.getDescriptor().findFieldByNumber(number)));
+        ReasoningBudget.getDescriptor().getFields().stream()
+                .filter(field -> Set.of("tokens", "message").contains(field.getName()))
+                .forEach(field -> fields.put("reasoning_budget_" + field.getName(), field));
         return Map.copyOf(fields);
     }
 
-    static SamplingMessage toMessage(GenerationOptions options, long seed) {
+    static void addTo(GenerateRequest.Builder request, GenerationOptions options, long seed) {
         SamplingMessage.Builder sampling =
-                SamplingMessage.newBuilder()
+                request.getSamplingBuilder()
                         .setTemperature(options.temperature())
                         .setTopK(options.topK())
                         .setTopP(options.topP())
@@ -55,13 +61,17 @@ final class PoolSampling {
                 .parameters()
                 .forEach((name, value) -> {
                     FieldDescriptor field = Objects.requireNonNull(EXTENDED_FIELDS.get(name));
-                    Message.Builder owner =
-                            field.getContainingType().equals(SamplingMessage.getDescriptor())
-                                    ? sampling
-                                    : sampling.getExtendedBuilder();
-                    owner.setField(field, value);
+                    ownerOf(field, request).setField(field, value);
                 });
-        return sampling.build();
+    }
+
+    private static Message.Builder ownerOf(FieldDescriptor field, GenerateRequest.Builder request) {
+        if (field.getContainingType().equals(ReasoningBudget.getDescriptor())) {
+            return request.getReasoningBudgetBuilder();
+        }
+        return field.getContainingType().equals(SamplingMessage.getDescriptor())
+                ? request.getSamplingBuilder()
+                : request.getSamplingBuilder().getExtendedBuilder();
     }
 
     static List<TokenLogprob> logprobs(Delta delta) {

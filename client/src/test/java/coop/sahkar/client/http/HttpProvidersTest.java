@@ -10,6 +10,7 @@ import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.ClientListener;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.Completion.FinishReason;
+import coop.sahkar.client.ExtendedOptions;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.Images;
 import coop.sahkar.client.InferenceClient;
@@ -32,6 +33,8 @@ import java.util.concurrent.Flow;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the requests that the HTTP providers send and how they parse responses. */
 class HttpProvidersTest {
@@ -116,6 +119,40 @@ class HttpProvidersTest {
                             "data:image/gif;base64,R0lGODlh");
             assertThat(service.requests.get(1).body())
                     .containsSubsequence("R0lGODlh", "first", "second");
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            textBlock =
+                    """
+                    reasoning_budget_tokens | "reasoning_budget_tokens":64
+                    thinking_token_budget | "thinking_token_budget":64
+                    reasoning.max_tokens | "reasoning":{"max_tokens":64}
+                    """)
+    void aReasoningBudgetGoesInTheProvidersField(String field, String sent) throws IOException {
+        InferenceRequest request =
+                InferenceRequest.ask("m", "Why?")
+                        .with(
+                                GenerationOptions.builder()
+                                        .extended(ExtendedOptions.NONE.reasoningBudget(64))
+                                        .build());
+        try (FakeService service = new FakeService(FakeService.failingWith(400, "{}"));
+                InferenceClient undeclared =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build());
+                InferenceClient client =
+                        client(
+                                OpenAiProvider.at(service.url())
+                                        .time(TIME)
+                                        .reasoningBudgetName(field)
+                                        .build())) {
+            assertThatThrownBy(() -> undeclared.complete(request))
+                    .hasMessageContaining("does not accept reasoning_budget_tokens");
+            assertThatThrownBy(() -> client.complete(request))
+                    .isInstanceOf(InferenceException.InvalidRequest.class);
+            assertThat(service.requests).hasSize(1);
+            assertThat(service.requests.get(0).body()).contains(sent).containsOnlyOnce(":64");
         }
     }
 
