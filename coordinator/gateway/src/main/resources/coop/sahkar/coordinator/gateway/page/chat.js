@@ -16,7 +16,8 @@ import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
 /** @typedef {{ id: string, name: string, state: string, encoder?: boolean, vision?: boolean,
- *     load_percent?: number, explanation?: string, sampling?: Record<string, number> }} Model */
+ *     load_percent?: number, explanation?: string, sampling?: Record<string, number>,
+ *     defaults?: Record<string, number> }} Model */
 
 const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
@@ -279,7 +280,7 @@ function ChatSettings({ models, model, chat, onChange }) {
         onInput: (/** @type {any} */ event) => onChange({ system: event.target.value }),
       }),
     ),
-    h(SamplingSettings, { defaults: samplingOf(models, model) }),
+    h(SamplingSettings, { defaults: shownSampling(models, model) }),
     h(ServedBySetting, {}),
   );
 }
@@ -288,8 +289,9 @@ function ChatSettings({ models, model, chat, onChange }) {
  * @param {Model[]} models
  * @param {string} id
  */
-function samplingOf(models, id) {
-  return defaultSampling(models.find((model) => model.id === id)?.sampling);
+function shownSampling(models, id) {
+  const model = models.find((one) => one.id === id);
+  return { ...defaultSampling(model), ...model?.defaults };
 }
 
 /**
@@ -366,7 +368,7 @@ export function ChatPage({ about, hidden }) {
   /** @param {import("./chats.js").Message[]} messages */
   const submit = (messages) => {
     chats.put({ ...chat, messages, changed: Date.now() });
-    requestCompletion(chat.id, model, samplingOf(chatModels, model));
+    requestCompletion(chat.id, model, defaultSampling(chatModels.find((one) => one.id === model)));
     if (chat === draft) {
       selectChat(chat.id, false);
       setDraft(newChat());

@@ -15,16 +15,19 @@ const PARAMETERS = /** @type {const} */ ([
   { name: "seed", min: 0, max: 2 ** 31 - 1, whole: true, fallback: null },
 ]);
 
-/** For a model that recommends nothing. The API's own default, no truncation at all, rambles. */
+/** Where a model has no default. The API's own, no truncation at all, rambles. */
 const DEFAULTS = { temperature: 0.7, top_k: 40, top_p: 0.9 };
 
 /**
- * The request fields that apply unless the user sets others.
- * @param {Record<string, number>} [recommended] by the model
+ * The request fields that apply unless the user sets others. The pool adds the model's defaults.
+ * @param {{ sampling?: Record<string, number>, defaults?: Record<string, number> }} [model]
  * @returns {Record<string, number>}
  */
-export function defaultSampling(recommended) {
-  return { ...DEFAULTS, ...recommended };
+export function defaultSampling(model) {
+  const defaults = model?.defaults ?? {};
+  return Object.fromEntries(
+    Object.entries({ ...DEFAULTS, ...model?.sampling }).filter(([name]) => !(name in defaults)),
+  );
 }
 
 /** @returns {Record<string, string>} */
