@@ -20,6 +20,7 @@ import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -100,6 +101,9 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     /** The workers have no room for a session with more expected tokens. */
     public volatile int freeKvCells;
 
+    /** The workers that lack every capability. */
+    final Set<String> outdated = new CopyOnWriteArraySet<>();
+
     /** The key that signs tickets; null disables signing. */
     public volatile @Nullable KeyPair signer;
 
@@ -157,6 +161,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         modelFailures.clear();
         task = ModelTask.GENERATION;
         gone.clear();
+        outdated.clear();
         refusal = null;
         restrictedRefusal = null;
         freeKvCells = Integer.MAX_VALUE;
@@ -221,7 +226,8 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
             return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
-            if (!avoid.contains(head.getKey())) {
+            boolean capable = query.needs().isEmpty() || !outdated.contains(head.getKey());
+            if (capable && !avoid.contains(head.getKey())) {
                 return found(head.getKey(), head.getValue(), query);
             }
         }
@@ -380,6 +386,11 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     @Override
     public int maxConcurrentGenerations() {
         return maxConcurrent;
+    }
+
+    @Override
+    public boolean allWorkersHave(String model, Capability capability) {
+        return outdated.isEmpty();
     }
 
     @Override

@@ -55,7 +55,8 @@ final class AnthropicRequests {
         writeToolChoice(fields.nested("tool_choice"), chat);
         writeResponseFormat(fields, chat);
         AssistantPrefill.enableIfPresent(chat);
-        if (wantsThinking(fields)) {
+        // The response's start shows whether a budget applies.
+        if (wantsThinking(fields) && !chat.has("thinking")) {
             adjusted.add("thinking");
         }
         chat.put("enable_thinking", wantsThinking(fields));

@@ -206,7 +206,10 @@ public final class CompletionDispatcher {
     private HttpResponse start(
             OpenAiRequest request, ApiFormat format, Caller caller, Permit permit) {
         CompletionHeaders headers =
-                new CompletionHeaders(workerNames(caller), format.historyField());
+                new CompletionHeaders(
+                        workerNames(caller),
+                        format.historyField(),
+                        request.generate().getReasoningBudget());
         if (request.stream()) {
             StreamedCompletion completion =
                     new StreamedCompletion(

@@ -4,7 +4,9 @@ import com.linecorp.armeria.common.HttpHeadersBuilder;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.Finished;
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.Started;
 import java.util.LinkedHashSet;
@@ -40,8 +42,9 @@ public final class CompletionHeaders {
 
     private final @Nullable UnaryOperator<String> workerNames;
     private final String historyField;
+    private final ReasoningBudget budget;
+    private final Set<String> adjusted = new LinkedHashSet<>();
     private @Nullable String route;
-    private boolean historyRewritten;
 
     /**
      * Creates the headers of one response.
@@ -49,8 +52,13 @@ public final class CompletionHeaders {
      * @param workerNames maps a worker id to the name shown to the caller; null if routes are
      *     hidden
      * @param historyField the request field that holds the conversation
+     * @param budget the request's reasoning budget, which is reported if the head does not apply it
      */
-    CompletionHeaders(@Nullable UnaryOperator<String> workerNames, String historyField) {
+    CompletionHeaders(
+            @Nullable UnaryOperator<String> workerNames,
+            String historyField,
+            ReasoningBudget budget) {
+        this.budget = budget;
         this.historyField = historyField;
         this.workerNames = workerNames;
     }
@@ -65,12 +73,18 @@ public final class CompletionHeaders {
 
     private static void addAdjusted(HttpHeadersBuilder headers, List<String> parameters) {
         Set<String> all = new LinkedHashSet<>(parameters);
-        all.addAll(headers.getAll(ADJUSTED));
+        headers.getAll(ADJUSTED).forEach(names -> all.addAll(List.of(names.split(", ", -1))));
         headers.set(ADJUSTED, String.join(", ", all));
     }
 
     void onStarted(Started started) {
-        historyRewritten |= started.getHistoryRewritten();
+        if (started.getHistoryRewritten()) {
+            adjusted.add(historyField);
+        }
+        boolean requested = !budget.getParameter().isEmpty() && ReasoningBudgets.isLimited(budget);
+        if (requested && !started.getReasoningBudgetApplied()) {
+            adjusted.add(budget.getParameter());
+        }
         UnaryOperator<String> displayName = workerNames;
         if (route == null && displayName != null) {
             route =
@@ -90,8 +104,8 @@ public final class CompletionHeaders {
 
     /** Adds the headers that are known when the completion starts. */
     void addTo(ResponseHeadersBuilder headers) {
-        if (historyRewritten) {
-            headers.set(ADJUSTED, historyField);
+        if (!adjusted.isEmpty()) {
+            headers.set(ADJUSTED, String.join(", ", adjusted));
         }
         String knownRoute = route;
         if (knownRoute != null

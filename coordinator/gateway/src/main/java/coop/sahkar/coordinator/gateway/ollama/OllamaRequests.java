@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.ReasoningBudgetReader;
 import coop.sahkar.coordinator.gateway.request.SamplingReader;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import java.util.List;
@@ -88,6 +89,7 @@ final class OllamaRequests {
             translated.set("tools", fields.get("tools"));
         }
         writeThinking(fields.get("think"), translated);
+        ReasoningBudgetReader.copy(fields, translated);
         writeOptions(options, translated);
         writeFormat(fields.get("format"), translated);
         AssistantPrefill.enableIfPresent(translated);

@@ -234,6 +234,7 @@ public record OpenAiRequest(
                 SamplingReader.read(fields, randomSeed, adjustedFields).toBuilder()
                         .setChances(logprobCount(fields, chat))
                         .setGrammar(grammar));
+        ReasoningBudgetReader.read(fields, generate, adjustedFields);
         generate.setMaxTokens(maxTokens(fields, chat));
         generate.setWithoutDrafts(fields.flag("without_drafts"));
         readStop(fields.get("stop"), generate);

@@ -22,6 +22,7 @@ public final class SharedParameters {
         fields.copy(GuidedDecoding.fieldNames(), translated);
         fields.copy(TemplateKwargs.NAMES, translated);
         fields.copy(AssistantPrefill.NAMES, translated);
+        ReasoningBudgetReader.copy(fields, translated);
     }
 
     /** Moves llama-server's {@code extra_params} to the top level, where they take precedence. */

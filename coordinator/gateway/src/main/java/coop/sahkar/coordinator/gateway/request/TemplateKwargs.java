@@ -37,15 +37,13 @@ public final class TemplateKwargs {
             put(chat, EFFORT, Json.stringNode(effort));
         }
         String thinking = objectOrEmpty(fields, "thinking").text("type", "");
-        boolean specified =
-                fields.has(ENABLE_THINKING) || reasoning.has("enabled") || !thinking.isEmpty();
+        boolean implied =
+                !thinking.isEmpty() || reasoning.object().path("max_tokens").asDouble(0) > 0;
+        boolean specified = fields.has(ENABLE_THINKING) || reasoning.has("enabled") || implied;
         boolean disabled = effort.equals("none") || thinking.equals("disabled");
         if (specified || disabled) {
             boolean enabled =
-                    !disabled
-                            && fields.flag(
-                                    ENABLE_THINKING,
-                                    reasoning.flag("enabled", !thinking.isEmpty()));
+                    !disabled && fields.flag(ENABLE_THINKING, reasoning.flag("enabled", implied));
             THINKING_VARIABLES.forEach(
                     name -> chat.putTemplateValues(name, Boolean.toString(enabled)));
         }

@@ -131,7 +131,9 @@ public final class UnsupportedParameters {
     /** Hints, diagnostics, and variations that clients and presets send routinely. */
     private static final List<Row> REPORTED =
             List.of(
-                    row(Set.of(RESPONSES), NEVER, "include reasoning text.verbosity"),
+                    row(Set.of(RESPONSES), NEVER, "include"),
+                    row(Set.of(RESPONSES), v -> v.size() == 1 && v.has("max_tokens"), "reasoning"),
+                    row(Set.of(RESPONSES), NEVER, "text.verbosity"),
                     row(GENERATION, NEVER, "reasoning_effort verbosity service_tier"),
                     row(Set.of(CHAT, COMPLETIONS), NEVER, "store"),
                     row(Set.of(MESSAGES), NEVER, "context_management speed inference_geo"),

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.completion;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.linecorp.armeria.common.AggregatedHttpResponse;
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -27,7 +28,8 @@ class BufferedCompletionTest {
                             OpenAiFormatFixture.of(
                                     new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null),
                             GatewayTimeouts.DEFAULT,
-                            new CompletionHeaders(null, "messages"),
+                            new CompletionHeaders(
+                                    null, "messages", ReasoningBudget.getDefaultInstance()),
                             time);
             GenerationListener listener = completion.addChoiceListener();
             listener.onEvent(

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -28,7 +29,8 @@ class StreamedCompletionTest {
                             format,
                             1,
                             GatewayTimeouts.DEFAULT,
-                            new CompletionHeaders(null, "messages"),
+                            new CompletionHeaders(
+                                    null, "messages", ReasoningBudget.getDefaultInstance()),
                             time);
             GenerationListener listener = completion.choiceListener(0);
             listener.onWaiting(waitedMillis, "");
