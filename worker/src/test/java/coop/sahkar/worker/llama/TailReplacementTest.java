@@ -40,6 +40,7 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * The tiny model in two stages, stepped by one thread. The spare tail runs llama.cpp b4916, so a
@@ -117,6 +118,42 @@ class TailReplacementTest {
                 .as("with draft tokens")
                 .isEqualTo(expected);
         assertThat(drafter.acceptedTotal()).isPositive();
+    }
+
+    /** The prompt ends inside a reasoning block, whose end the model never writes by itself. */
+    @ParameterizedTest
+    @ValueSource(strings = {"", "grammar: 'root ::= [^#]* \"#@#\" [0-9]*'"})
+    void aReasoningBudgetHoldsThroughRepairResumeAndDrafts(String grammar) throws Exception {
+        int budget = 6;
+        List<Integer> endTag =
+                IntStream.of(vocabulary().tokenize("#@#", false, false)).boxed().toList();
+        String parameters =
+                "%s reasoning_limit { tokens: %d start_tag: '<' end_tags: '#@#' forced: %s open_at: %d }"
+                        .formatted(grammar, budget, endTag, prompt().length);
+        List<Integer> unlimited = generate(grammar, List.of(), noDrafts(), NEVER).tokens;
+        List<Integer> expected = generate(parameters, List.of(), noDrafts(), NEVER).tokens;
+        int answerFrom = budget + endTag.size();
+        assertThat(expected.subList(0, budget)).isEqualTo(unlimited.subList(0, budget));
+        assertThat(expected.subList(budget, answerFrom)).isEqualTo(endTag);
+
+        for (int count = budget - 1; count <= budget + 1; count++) {
+            RecordingSink repaired = generate(parameters, List.of(), noDrafts(), count);
+            assertThat(repaired.routes).extracting(Ticket::tail).containsExactly(SPARE);
+            assertThat(repaired.tokens.subList(0, answerFrom))
+                    .as("tail killed after %d tokens", count)
+                    .isEqualTo(expected.subList(0, answerFrom));
+            assertThat(generate(parameters, expected.subList(0, count), noDrafts(), NEVER).tokens)
+                    .as("resumed after %d tokens", count)
+                    .startsWith(expected.subList(count, answerFrom).toArray(Integer[]::new));
+        }
+
+        Drafter pastTheLimit = new Drafter(prompt(), ints(unlimited), false);
+        assertThat(
+                        generate(parameters, List.of(), pastTheLimit, NEVER)
+                                .tokens
+                                .subList(0, answerFrom))
+                .isEqualTo(expected.subList(0, answerFrom));
+        assertThat(pastTheLimit.acceptedTotal()).isPositive();
     }
 
     private RecordingSink generate(

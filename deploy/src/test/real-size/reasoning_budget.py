@@ -1,0 +1,87 @@
+#!/usr/bin/env python3
+"""Compares a pool's greedy text under reasoning budgets with llama-server's.
+
+Both must serve the same reasoning model, such as SmolLM3-3B, under the name MODEL. Exits with 1 if
+the texts part anywhere but at a near tie, or if a budget does not end the reasoning.
+"""
+
+import argparse
+import json
+import sys
+import urllib.request
+from typing import Any
+
+Json = dict[str, Any]
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+TIMEOUT_SECONDS = 900
+ANSWER_TOKENS = 12
+NEAR_TIE_LOGPROB = 0.2
+# With this system prompt, SmolLM3's template omits its long instructions.
+MESSAGES = [
+    {"role": "system", "content": "Think before you answer. /think"},
+    {"role": "user", "content": "What is 17 * 23?"},
+]
+CASES = [(0, ""), (8, ""), (24, ""), (8, " Time is up.")]
+
+
+def complete(url: str, body: Json) -> Json:
+    request = urllib.request.Request(
+        url + "/v1/chat/completions",
+        json.dumps(body).encode(),
+        {"Content-Type": "application/json"},
+    )
+    with HTTP.open(request, timeout=TIMEOUT_SECONDS) as response:
+        choice: Json = json.load(response)["choices"][0]
+        return choice
+
+
+def texts(choice: Json) -> tuple[str, str]:
+    message = choice["message"]
+    reasoning = message.get("reasoning_content") or ""
+    return reasoning.strip(), (message.get("content") or "").strip()
+
+
+def part_at_near_tie(ours: Json, theirs: Json) -> bool:
+    """True if the first tokens that differ are almost equally likely for llama-server."""
+    pairs = zip(ours["logprobs"]["content"], theirs["logprobs"]["content"], strict=False)
+    for our, their in pairs:
+        if their["token"] and our["token"] != their["token"]:
+            return any(
+                top["token"] == our["token"]
+                and abs(their["logprob"] - top["logprob"]) < NEAR_TIE_LOGPROB
+                for top in their["top_logprobs"]
+            )
+    return False
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("pool", help="such as http://127.0.0.1:7311")
+    parser.add_argument("llama_server", help="such as http://127.0.0.1:8080")
+    parser.add_argument("model")
+    options = parser.parse_args()
+    failed = False
+    for budget, message in CASES:
+        body = {
+            "model": options.model,
+            "messages": MESSAGES,
+            "temperature": 0,
+            "max_tokens": budget + len(message.split()) + ANSWER_TOKENS,
+            "logprobs": True,
+            "top_logprobs": 3,
+            "reasoning_budget_tokens": budget,
+            "reasoning_budget_message": message,
+        }
+        ours, theirs = complete(options.pool, body), complete(options.llama_server, body)
+        if texts(ours) == texts(theirs):
+            verdict = "equal" if texts(ours)[1] else "FAILED: no answer"
+        else:
+            verdict = "near tie" if part_at_near_tie(ours, theirs) else "FAILED"
+        failed |= verdict.startswith("FAILED")
+        print(f"budget {budget}, message {message!r}: {verdict}")
+        print(f"  pool          {texts(ours)}\n  llama-server  {texts(theirs)}", flush=True)
+    return int(failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
