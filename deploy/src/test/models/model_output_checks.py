@@ -9,6 +9,7 @@
 files, as ModelOutputIT does. `check` then asks /v1/chat/completions for each case, once whole and
 once streamed. GATEWAY is like http://127.0.0.1:7311.
 
+CASES.json takes the families, tools and messages that it lacks from model-outputs.json.
 Whitespace around content and reasoning is ignored, and arguments are compared as JSON values.
 Exit code 1 if a case failed.
 """
@@ -48,7 +49,7 @@ def write(options: argparse.Namespace, suite: Json) -> int:
         model = options.models / case["family"] / f"{model_name(case)}.gguf"
         model.parent.mkdir(parents=True, exist_ok=True)
         lengths[case["name"]] = scripted_gguf.write(
-            model, template, vocabulary, case["says"]
+            model, template, vocabulary, case["says"], case.get("resume_after", "")
         )
     (options.models / LENGTHS).write_text(json.dumps(lengths), encoding="utf-8")
     return 0
@@ -156,7 +157,11 @@ def main() -> int:
     checking.add_argument("gateway")
     checking.add_argument("family")
     options = parser.parse_args()
-    return options.run(options, json.loads(options.cases.read_text(encoding="utf-8")))
+    common, own = (
+        json.loads(path.read_text(encoding="utf-8"))
+        for path in (Path(__file__).with_name("model-outputs.json"), options.cases)
+    )
+    return options.run(options, common | own)
 
 
 if __name__ == "__main__":

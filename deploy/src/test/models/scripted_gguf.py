@@ -61,7 +61,9 @@ def cut(text: str, specials: Sequence[str]) -> list[Token]:
     return tokens
 
 
-def weights(script: list[Token], tokens: list[Token]) -> dict[str, np.ndarray]:
+def weights(
+    script: list[Token], tokens: list[Token], resume_after: str
+) -> dict[str, np.ndarray]:
     """The hidden state: a constant, this token, the milestone, the previous and the next token."""
     slot = {token: i + 1 for i, token in enumerate(dict.fromkeys(script))}
     size = 32 * (len(script) // 32 + 1)
@@ -94,22 +96,24 @@ def weights(script: list[Token], tokens: list[Token]) -> dict[str, np.ndarray]:
     w["blk.1.attn_v"][:, current:reached] = np.eye(size)
     w["blk.1.attn_output"][previous:following] = np.eye(size)
 
-    milestone, seen = 0, set()
+    milestone, resuming, seen = 0, False, set()
     for step, (token, successor) in enumerate(itertools.pairwise(script)):
         if isinstance(token, bytes) and len(token) > 1:
-            milestone = slot[token]
+            milestone, resuming = slot[token], False
             w["blk.0.attn_k"][-1, current + milestone] = milestone
             w["blk.0.attn_v"][milestone, current + milestone] = 1
         state = [current + slot[token]]
-        state += [previous + slot[script[step - 1]]] if step else []
-        state += [reached + milestone] if milestone else []
+        resuming |= token == resume_after
+        if step and token != resume_after:
+            state.append(previous + slot[script[step - 1]])
+        state += [reached + milestone] if milestone and not resuming else []
         if tuple(state) in seen:
             raise ValueError(f"{token!r} occurs twice with too little text in between")
         seen.add(tuple(state))
         gate = w["blk.1.ffn_gate"][
             step
         ]  # positive only if all parts of the state match
-        gate[reached:previous] = -20
+        gate[reached:previous] = 0 if resuming else -20
         gate[state] = 20
         gate[0] = 10 - 20 * len(state)
         w["blk.1.ffn_up"][step, 0] = 1
@@ -117,12 +121,17 @@ def weights(script: list[Token], tokens: list[Token]) -> dict[str, np.ndarray]:
     return w
 
 
-def write(path: Path, template: str, vocabulary: Vocabulary, text: str) -> int:
-    """Writes a model that says `text`, which ends with an end token. Returns its token count."""
+def write(
+    path: Path, template: str, vocabulary: Vocabulary, text: str, resume_after: str = ""
+) -> int:
+    """Writes a model that says `text`, which ends with an end token. Returns its token count.
+
+    Wherever the special token `resume_after` is forced, the model continues as `text` does after it.
+    """
     specials = vocabulary.specials()
     script = cut(text, specials)
     tokens: list[Token] = list(dict.fromkeys([*BYTES, MERGED, *specials, *script]))
-    tensors = weights(script, tokens)
+    tensors = weights(script, tokens, resume_after)
     size, width = tensors["blk.0.attn_q"].shape
     kinds = dict.fromkeys(specials, gguf.TokenType.CONTROL)
     kinds |= dict.fromkeys(vocabulary.user_defined, gguf.TokenType.USER_DEFINED)

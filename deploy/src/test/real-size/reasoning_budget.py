@@ -43,7 +43,9 @@ def texts(choice: Json) -> tuple[str, str]:
 
 def part_at_near_tie(ours: Json, theirs: Json) -> bool:
     """True if the first tokens that differ are almost equally likely for llama-server."""
-    pairs = zip(ours["logprobs"]["content"], theirs["logprobs"]["content"], strict=False)
+    pairs = zip(
+        ours["logprobs"]["content"], theirs["logprobs"]["content"], strict=False
+    )
     for our, their in pairs:
         if their["token"] and our["token"] != their["token"]:
             return any(
@@ -72,14 +74,20 @@ def main() -> int:
             "reasoning_budget_tokens": budget,
             "reasoning_budget_message": message,
         }
-        ours, theirs = complete(options.pool, body), complete(options.llama_server, body)
+        ours, theirs = (
+            complete(options.pool, body),
+            complete(options.llama_server, body),
+        )
         if texts(ours) == texts(theirs):
             verdict = "equal" if texts(ours)[1] else "FAILED: no answer"
         else:
             verdict = "near tie" if part_at_near_tie(ours, theirs) else "FAILED"
         failed |= verdict.startswith("FAILED")
         print(f"budget {budget}, message {message!r}: {verdict}")
-        print(f"  pool          {texts(ours)}\n  llama-server  {texts(theirs)}", flush=True)
+        print(
+            f"  pool          {texts(ours)}\n  llama-server  {texts(theirs)}",
+            flush=True,
+        )
     return int(failed)
 
 
