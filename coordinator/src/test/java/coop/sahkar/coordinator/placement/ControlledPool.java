@@ -219,6 +219,7 @@ final class ControlledPool {
                         0,
                         "",
                         CONTEXT,
+                        "",
                         true,
                         PublicationPhase.CURRENT,
                         ModelUsage.NONE));

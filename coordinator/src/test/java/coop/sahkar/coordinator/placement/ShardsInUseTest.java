@@ -83,6 +83,7 @@ class ShardsInUseTest {
                 0,
                 "",
                 0,
+                "",
                 pinned,
                 PublicationPhase.CURRENT,
                 usage);
