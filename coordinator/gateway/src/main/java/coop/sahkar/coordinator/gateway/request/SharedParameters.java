@@ -36,7 +36,7 @@ public final class SharedParameters {
                             path, path + " is not supported; set " + name + " instead.");
                 }
             }
-            fields.object().setAll(extra.object());
+            extra.copy(List.copyOf(extra.object().propertyNames()), fields.object());
         }
     }
 }
