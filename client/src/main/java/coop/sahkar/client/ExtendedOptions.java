@@ -1,5 +1,7 @@
 package coop.sahkar.client;
 
+import java.util.Objects;
+import java.util.Set;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -15,12 +17,27 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ExtendedOptions {
     /** Everything is off. */
-    public static final ExtendedOptions NONE = new ExtendedOptions(Map.of());
+    public static final ExtendedOptions NONE = new ExtendedOptions(Map.of(), null);
 
     private final Map<String, Object> parameters;
 
-    private ExtendedOptions(Map<String, Object> parameters) {
+    /**
+     * {@link GenerationOptions#unsetParameters}, where the values do not imply it; otherwise null.
+     * It is stored here because a released record cannot gain a component.
+     */
+    private final @Nullable Set<String> unset;
+
+    private ExtendedOptions(Map<String, Object> parameters, @Nullable Set<String> unset) {
         this.parameters = parameters;
+        this.unset = unset;
+    }
+
+    @Nullable Set<String> unset() {
+        return unset;
+    }
+
+    ExtendedOptions markUnset(@Nullable Set<String> names) {
+        return new ExtendedOptions(parameters, names);
     }
 
     /** Keeps tokens whose logit is within this many standard deviations of the highest. */
@@ -134,12 +151,14 @@ public final class ExtendedOptions {
     private ExtendedOptions set(String name, Object value) {
         Map<String, Object> copy = new TreeMap<>(parameters);
         copy.put(name, value);
-        return new ExtendedOptions(Collections.unmodifiableMap(copy));
+        return new ExtendedOptions(Collections.unmodifiableMap(copy), unset);
     }
 
     @Override
     public boolean equals(@Nullable Object other) {
-        return other instanceof ExtendedOptions options && parameters.equals(options.parameters);
+        return other instanceof ExtendedOptions options
+                && parameters.equals(options.parameters)
+                && Objects.equals(unset, options.unset);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package coop.sahkar.client;
 
+import java.util.Collections;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
@@ -14,6 +15,10 @@ import java.util.TreeSet;
 /**
  * Sampling and length options of a request. The client only rejects negative counts; the pool
  * validates all other ranges and names the invalid field.
+ *
+ * <p>A sampling parameter that the application does not set takes the model's default, if it has
+ * one; see {@link #unsetParameters}. Otherwise the temperature is 1, the penalty window is 64, and
+ * the other samplers are off.
  *
  * @param maxTokens the maximum number of tokens to generate, reduced if the prompt leaves less
  *     context; 0 selects the pool's default (2048 unless its policy says otherwise); a value above
@@ -68,8 +73,19 @@ public record GenerationOptions(
         OptionalInt logprobs,
         ExtendedOptions extended) {
     private static final int DEFAULT_PENALTY_WINDOW = 64;
+    private static final List<String> SAMPLING_PARAMETERS =
+            List.of(
+                    "temperature",
+                    "top_k",
+                    "top_p",
+                    "min_p",
+                    "typical_p",
+                    "repetition_penalty",
+                    "frequency_penalty",
+                    "presence_penalty",
+                    "penalty_window");
 
-    /** Plain sampling at temperature 1 until the model stops. */
+    /** Samples with the model's defaults, or else at temperature 1, until the model stops. */
     public static final GenerationOptions DEFAULT = builder().build();
 
     public GenerationOptions {
@@ -191,6 +207,25 @@ public record GenerationOptions(
         return names;
     }
 
+    /**
+     * Returns the sampling parameters that the application has not set, by their names in the HTTP
+     * API. A pool uses the model's default for each, if there is one, instead of the value in these
+     * options. For options from a constructor, these are the parameters that have the value of
+     * {@link #DEFAULT}.
+     */
+    public Set<String> unsetParameters() {
+        Set<String> marked = extended.unset();
+        return marked == null ? neutralParameters() : marked;
+    }
+
+    private Set<String> neutralParameters() {
+        Set<String> names = new TreeSet<>(SAMPLING_PARAMETERS);
+        names.removeAll(parameters());
+        names.removeIf(name -> name.equals("temperature") && temperature != 1);
+        names.removeIf(name -> name.equals("top_p") && topP != 1);
+        return Collections.unmodifiableSet(names);
+    }
+
     private static void addIf(Set<String> names, String name, boolean condition) {
         if (condition) {
             names.add(name);
@@ -227,7 +262,14 @@ public record GenerationOptions(
         private OptionalInt logprobs = OptionalInt.empty();
         private ExtendedOptions extended = ExtendedOptions.NONE;
 
+        private final Set<String> unset = new TreeSet<>(SAMPLING_PARAMETERS);
+
         private Builder() {}
+
+        private Builder markSet(String name) {
+            unset.remove(name);
+            return this;
+        }
 
         /**
          * Sets the maximum number of tokens to generate; 0, the default, leaves the limit to the
@@ -250,67 +292,69 @@ public record GenerationOptions(
             return this;
         }
 
-        /** Sets the temperature; 0 is greedy. Default: 1. */
+        /** Sets the temperature; 0 is greedy. */
         public Builder temperature(double value) {
             temperature = (float) value;
+            return markSet("temperature");
+        }
+
+        /**
+         * Sets the temperature for a model without a default one, unless {@link #temperature} is
+         * set.
+         */
+        public Builder fallbackTemperature(double value) {
+            if (unset.contains("temperature")) {
+                temperature = (float) value;
+            }
             return this;
         }
 
-        /** Keeps the k most likely tokens; 0, the default, disables. */
+        /** Keeps the k most likely tokens; 0 disables. */
         public Builder topK(int value) {
             topK = value;
-            return this;
+            return markSet("top_k");
         }
 
-        /**
-         * Keeps the smallest set of tokens with this cumulative probability; 1, the default,
-         * disables.
-         */
+        /** Keeps the smallest set of tokens with this cumulative probability; 1 disables. */
         public Builder topP(double value) {
             topP = (float) value;
-            return this;
+            return markSet("top_p");
         }
 
-        /**
-         * Drops tokens whose probability is below this fraction of the highest; 0, the default,
-         * disables.
-         */
+        /** Drops tokens whose probability is below this fraction of the highest; 0 disables. */
         public Builder minP(double value) {
             minP = (float) value;
-            return this;
+            return markSet("min_p");
         }
 
-        /** Locally typical sampling; 1, the default, is off. */
+        /** Locally typical sampling; 1 is off. */
         public Builder typicalP(double value) {
             typicalP = (float) value;
-            return this;
+            return markSet("typical_p");
         }
 
-        /** Divides the logits of recent tokens; 1, the default, is off. */
+        /** Divides the logits of recent tokens; 1 is off. */
         public Builder repetitionPenalty(double value) {
             repetitionPenalty = (float) value;
-            return this;
+            return markSet("repetition_penalty");
         }
 
-        /** Subtracted per occurrence among the recent tokens; 0, the default, is off. */
+        /** Subtracted per occurrence among the recent tokens; 0 is off. */
         public Builder frequencyPenalty(double value) {
             frequencyPenalty = (float) value;
-            return this;
+            return markSet("frequency_penalty");
         }
 
-        /** Subtracted once for each recent token; 0, the default, is off. */
+        /** Subtracted once for each recent token; 0 is off. */
         public Builder presencePenalty(double value) {
             presencePenalty = (float) value;
-            return this;
+            return markSet("presence_penalty");
         }
 
-        /**
-         * Sets the number of recent tokens that penalties consider; -1 for the whole session.
-         * Default: 64.
-         */
+        /** Sets the number of recent tokens that penalties consider; -1 for the whole session. */
         public Builder penaltyWindow(int value) {
             penaltyWindow = value;
-            return this;
+            return markSet("penalty_window");
         }
 
         /** Sets the bias added to the logits, by token id. */
@@ -383,6 +427,13 @@ public record GenerationOptions(
         }
 
         public GenerationOptions build() {
+            GenerationOptions unmarked = build(extended.markUnset(null));
+            return unmarked.unsetParameters().equals(unset)
+                    ? unmarked
+                    : build(extended.markUnset(Collections.unmodifiableSet(new TreeSet<>(unset))));
+        }
+
+        private GenerationOptions build(ExtendedOptions marked) {
             return new GenerationOptions(
                     maxTokens,
                     stop,
@@ -404,7 +455,7 @@ public record GenerationOptions(
                     toolChoice,
                     reasoningEffort,
                     logprobs,
-                    extended);
+                    marked);
         }
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
@@ -666,6 +667,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return log.state().modelsNamed(model).stream()
                 .flatMap(found -> liveness.holders(found.id()).values().stream())
                 .allMatch(worker -> worker.traits().has(capability));
+    }
+
+    @Override
+    public ModelDefaultsStatus defaults(String modelId) {
+        return statusView.defaults(modelId);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
@@ -110,6 +111,9 @@ public interface GatewayPool {
     default boolean allWorkersHave(String model, Capability capability) {
         return true;
     }
+
+    /** The request defaults of the model with this id; none if there is no such model. */
+    ModelDefaultsStatus defaults(String modelId);
 
     PoolStatus status();
 

@@ -25,7 +25,7 @@ public enum DefaultParameter {
     XTC_THRESHOLD(0, 1),
     /** Not a number: the samplers' names in their order, separated by semicolons. */
     SAMPLERS(0, 0, "sequence"),
-    REASONING_BUDGET(0, Limits.MAX_POSITIONS);
+    REASONING_BUDGET(0, Limits.MAX_POSITIONS, "reasoning_budget_tokens");
 
     private final float min;
     private final float max;
@@ -57,6 +57,7 @@ public enum DefaultParameter {
         return switch (this) {
             case REPETITION_PENALTY -> "repeat_penalty";
             case PENALTY_WINDOW -> "repeat_last_n";
+            case REASONING_BUDGET -> "reasoning_budget_tokens";
             default -> wireName();
         };
     }

@@ -1,5 +1,7 @@
 package coop.sahkar.client.http;
 
+import java.util.stream.Stream;
+import java.util.Set;
 import coop.sahkar.client.AnswerFormat;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.GenerationOptions;
@@ -101,11 +103,14 @@ record OpenAiDialect(
 
     private void putOptions(Map<String, @Nullable Object> body, Call call) {
         GenerationOptions options = call.request().options();
-        // Omit defaults: some models reject these fields even with the default value.
-        if (options.temperature() != 1) {
+        // Some models reject these fields even at 1. A server that takes top_k does not, and may
+        // have another default.
+        Set<String> unset = options.unsetParameters();
+        boolean takesNeutral = parameters.contains("top_k");
+        if (options.temperature() != 1 || (takesNeutral && !unset.contains("temperature"))) {
             body.put("temperature", options.temperature());
         }
-        if (options.topP() != 1) {
+        if (options.topP() != 1 || (takesNeutral && !unset.contains("top_p"))) {
             body.put("top_p", options.topP());
         }
         if (!options.stop().isEmpty()) {
@@ -128,7 +133,10 @@ record OpenAiDialect(
         optional.put("penalty_window", options.penaltyWindow());
         optional.put("logit_bias", options.logitBias());
         optional.put("reasoning_effort", options.reasoningEffort());
-        options.parameters().stream()
+        Stream<String> set =
+                Stream.of("top_k", "min_p", "typical_p", "repetition_penalty")
+                        .filter(name -> !unset.contains(name));
+        Stream.concat(options.parameters().stream(), set)
                 .filter(parameters::contains)
                 .forEach(name -> body.put(name, optional.get(name)));
         Object budget = body.remove(REASONING_BUDGET);

@@ -1,5 +1,6 @@
 package coop.sahkar.client.pool;
 
+import java.util.stream.Stream;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import coop.sahkar.client.GenerationOptions;
@@ -57,6 +58,10 @@ final class PoolSampling {
                         .putAllLogitBias(options.logitBias())
                         .setSeed(options.seed().orElse(seed));
         options.logprobs().ifPresent(top -> sampling.setChances(top + 1));
+        request.addAllUnsetSampling(options.unsetParameters());
+        Stream.of("xtc_probability", "xtc_threshold", "samplers")
+                .filter(name -> !options.extended().parameters().containsKey(name))
+                .forEach(request::addUnsetSampling);
         options.extended()
                 .parameters()
                 .forEach((name, value) -> {

@@ -249,7 +249,7 @@ public final class PoolStatusView {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         return state.models().values().stream()
-                .map(m -> modelStatus(state, m, availability(state, presence, m)).build())
+                .map(m -> modelStatus(state, m, availability(state, presence, m)))
                 .toList();
     }
 
@@ -289,6 +289,15 @@ public final class PoolStatusView {
 
     private ModelFacts facts(ModelRecord model) {
         return facts.computeIfAbsent(model.id(), _ -> ModelFacts.of(model));
+    }
+
+    /** Returns a model's request defaults; none if the id is unknown. */
+    public ModelDefaultsStatus defaults(String modelId) {
+        PoolState state = log.state();
+        ModelRecord model = state.models().get(modelId);
+        return model == null
+                ? ModelDefaultsStatus.getDefaultInstance()
+                : defaults(state, liveness.snapshot(), model);
     }
 
     private ModelDefaultsStatus defaults(
@@ -421,8 +430,7 @@ public final class PoolStatusView {
     }
 
     /** A model is ready if it has a complete route and no fault. */
-    private ModelStatus.Builder modelStatus(
-            PoolState state, ModelRecord model, Availability availability) {
+    private ModelStatus modelStatus(PoolState state, ModelRecord model, Availability availability) {
         Readiness readiness = availability.readiness();
         boolean failing = isFailing(model, availability);
         MarkedText explanation =
@@ -457,6 +465,7 @@ public final class PoolStatusView {
                 .setVision(model.manifest().readsImages())
                 .setExpiresAtMillis(state.expiresAtMillis(model))
                 .setNeededBytes(neededBytes(state, model))
-                .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION);
+                .setEncoder(ModelTask.of(manifest) != ModelTask.GENERATION)
+                .build();
     }
 }

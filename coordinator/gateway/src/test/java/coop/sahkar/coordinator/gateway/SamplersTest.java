@@ -2,6 +2,10 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.Map;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
+import coop.sahkar.proto.ReasoningBudgets;
+import coop.sahkar.proto.ModelDefaults;
 import com.google.protobuf.TextFormat;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.ExtendedSampling;
@@ -67,6 +71,108 @@ class SamplersTest {
         Caller.Reply reply = post(dialect, fields);
         assertThat(reply.status()).as("%s: %s", dialect.path(), reply.body()).isEqualTo(200);
         return head.requests.getLast().getRequest().getSampling();
+    }
+
+    private void setDefaults(String pairs, boolean olderWorkers) {
+        ModelDefaultsStatus.Builder defaults =
+                ModelDefaultsStatus.newBuilder()
+                        .putAllValues(ModelDefaults.pairs(pairs))
+                        .setOlderWorkers(olderWorkers);
+        fixture.pool.defaults = _ -> defaults.build();
+    }
+
+    @Test
+    void aModelsDefaultsRankBetweenTheRequestsValuesAndTheDialects() {
+        setDefaults(
+                "temperature=0.5 top_k=3 repetition_penalty=1.5 penalty_window=9 xtc_probability=0.5",
+                false);
+        for (Dialect dialect : DIALECTS) {
+            SamplingMessage unset =
+                    sampling(dialect, "\"temperature\":null,\"xtc_threshold\":0.25");
+            assertThat(unset.getTemperature()).isEqualTo(0.5f);
+            assertThat(unset.getTopK()).isEqualTo(3);
+            assertThat(unset.getRepetitionPenalty()).isEqualTo(1.5f);
+            assertThat(unset.getPenaltyWindow()).isEqualTo(9);
+            assertThat(unset.getExtended().getXtcProbability()).isEqualTo(0.5f);
+            assertThat(unset.getExtended().getXtcThreshold()).isEqualTo(0.25f);
+
+            SamplingMessage off =
+                    sampling(
+                            dialect,
+                            "\"do_sample\":false,\"top_k\":-1,\"rep_pen\":1,\"xtc_probability\":0");
+            assertThat(off.getTemperature()).isZero();
+            assertThat(off.getTopK()).isZero();
+            assertThat(off.getRepetitionPenalty()).isEqualTo(1);
+            assertThat(off.hasExtended()).isFalse();
+            assertThat(sampling(dialect, "\"repeat_last_n\":0").getRepetitionPenalty())
+                    .isEqualTo(1);
+        }
+        assertThat(sampling(new Dialect("/completion", PROMPT), "\"seed\":1").getMinP())
+                .isEqualTo(0.05f);
+    }
+
+    @Test
+    void anOrderTurnsOffTheDefaultsThatItOmitsButNotTheRequestsValues() {
+        setDefaults("temperature=0.5 top_k=3 top_p=0.5 samplers=temperature;top_k", false);
+
+        SamplingMessage byDefault = sampling(CHAT, "\"min_p\":0.1");
+        assertThat(byDefault.getTopP()).isEqualTo(1);
+        assertThat(byDefault.getExtended().getSamplersList())
+                .containsExactly("min_p", "temperature", "top_k");
+
+        SamplingMessage own = sampling(CHAT, "\"samplers\":[\"top_p\",\"top_k\"]");
+        assertThat(own.getTemperature()).isEqualTo(1);
+        assertThat(own.getExtended().getSamplersList()).containsExactly("top_p", "top_k");
+    }
+
+    @Test
+    void defaultsNeverNeedSamplersThatOlderWorkersLack() {
+        setDefaults(
+                "temperature=0.5 top_k=3 xtc_probability=0.5 samplers=temperature;xtc;top_k", true);
+
+        Caller.Reply reply = post(CHAT, "\"seed\":1");
+
+        assertThat(reply.header("x-sahkar-adjusted")).isEqualTo("xtc_probability, samplers");
+        SamplingMessage sampling = head.requests.getLast().getRequest().getSampling();
+        assertThat(sampling.hasExtended()).isFalse();
+        assertThat(sampling.getTopK()).isEqualTo(3);
+    }
+
+    @Test
+    void aRequestsReasoningBudgetWinsOverTheModels() {
+        setDefaults("reasoning_budget=100", false);
+        Map.of("null", 100, "0", 0, "7", 7)
+                .forEach((requested, tokens) -> {
+                    sampling(CHAT, "\"reasoning_budget_tokens\":" + requested);
+                    assertThat(
+                                    head.requests
+                                            .getLast()
+                                            .getRequest()
+                                            .getReasoningBudget()
+                                            .getTokens())
+                            .isEqualTo(tokens);
+                });
+        sampling(CHAT, "\"reasoning_budget_tokens\":" + Integer.MAX_VALUE);
+        assertThat(
+                        ReasoningBudgets.isLimited(
+                                head.requests.getLast().getRequest().getReasoningBudget()))
+                .isFalse();
+    }
+
+    @Test
+    void anAliasHasTheDefaultsOfTheModelThatItSelects() {
+        fixture.pool.names = List.of("first", ScriptedPool.NAME);
+        fixture.pool.aliases = Map.of("best", List.of("first", ScriptedPool.NAME));
+        fixture.pool.modelStatus = model -> model.setReady(!model.getName().equals("first"));
+        fixture.pool.defaults =
+                id ->
+                        ModelDefaultsStatus.newBuilder()
+                                .putValues("top_k", id.startsWith("first") ? "1" : "2")
+                                .build();
+
+        fixture.caller.post(CHAT.path(), "{\"model\":\"best\"," + MESSAGES + "}");
+
+        assertThat(head.requests.getLast().getRequest().getSampling().getTopK()).isEqualTo(2);
     }
 
     @Test

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
+import java.util.function.Function;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.FakeLog;
@@ -137,6 +139,9 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     /** Transforms the default pool status. */
     volatile UnaryOperator<PoolStatus> status;
 
+    /** The models' request defaults, by model id. */
+    volatile Function<String, ModelDefaultsStatus> defaults = super::defaults;
+
     public ScriptedPool(Time time) {
         this.time = time;
         LocalAccountLimiter limiter =
@@ -178,6 +183,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         names = List.of(NAME);
         aliases = Map.of();
         modelStatus = UnaryOperator.identity();
+        defaults = super::defaults;
         tasks = Map.of();
         status = UnaryOperator.identity();
     }
@@ -340,6 +346,11 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     @Override
     public List<ModelStatus> models() {
         return names.stream().map(this::model).toList();
+    }
+
+    @Override
+    public ModelDefaultsStatus defaults(String modelId) {
+        return defaults.apply(modelId);
     }
 
     private ModelStatus model(String name) {

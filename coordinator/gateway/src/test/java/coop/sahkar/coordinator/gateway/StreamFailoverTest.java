@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.RunRequest;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
@@ -59,6 +60,26 @@ class StreamFailoverTest {
                 .isEqualTo(head.requests.getFirst().getRequest().getSampling().getSeed());
         await().untilAsserted(() -> assertThat(fixture.pool.usage.completionTokens()).isEqualTo(3));
         assertThat(fixture.pool.usage.promptTokens()).isEqualTo(PROMPT_TOKENS);
+    }
+
+    @Test
+    void resumedStreamKeepsTheDefaultsThatItBeganWith() throws Exception {
+        setDefault("top_k", "3");
+        List<String> seen = readUntilStall();
+        setDefault("temperature", "2");
+        head.setScript(ScriptedHead.replying("A ", "worker ", "works."));
+
+        assertThat(resume(BODY, seen.getLast()).body()).contains("works.");
+
+        assertThat(head.requests).hasSize(2);
+        assertThat(head.requests.getLast().getRequest().getSampling())
+                .isEqualTo(head.requests.getFirst().getRequest().getSampling())
+                .matches(sampling -> sampling.getTopK() == 3);
+    }
+
+    private void setDefault(String name, String value) {
+        fixture.pool.defaults =
+                _ -> ModelDefaultsStatus.newBuilder().putValues(name, value).build();
     }
 
     @Test

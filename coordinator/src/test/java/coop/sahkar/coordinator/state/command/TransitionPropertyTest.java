@@ -373,8 +373,9 @@ public class TransitionPropertyTest {
     private static CoordinatorRecord coordinator(Random random) {
         int number = random.nextInt(4);
         String gateway = random.nextInt(5) == 0 ? "h".repeat(5000) : "h" + number + ":1";
-        return new CoordinatorRecord(
-                "c" + number, gateway, random.nextInt(FeatureLevel.SUPPORTED + 1), "k" + number);
+        // Half are up to date, so that the newest level's commands are accepted too.
+        int level = Math.min(FeatureLevel.SUPPORTED, random.nextInt(2 * FeatureLevel.SUPPORTED));
+        return new CoordinatorRecord("c" + number, gateway, level, "k" + number);
     }
 
     private static coop.sahkar.proto.tls.Role member(Random random) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -104,6 +105,9 @@ public final class PoolPages {
         json.put("licence", model.getLicence());
         ObjectNode sampling = json.putObject("sampling");
         new TreeMap<>(model.getSamplingMap()).forEach(sampling::put);
+        json.putPOJO(
+                "defaults",
+                ModelDefaults.of(pool.defaults(model.getModelId()).getValuesMap()).toJson());
         json.put("explanation", model.getExplanation().isEmpty() ? null : model.getExplanation());
         if (model.getGoneAtMillis() == 0) {
             json.putNull("withdrawn_at");

@@ -87,7 +87,8 @@ public final class ResumeTokens {
                 identity.toBuilder()
                         .setCallerMark(ticket.account())
                         .setTurn(point.getTurn())
-                        .setAskedAtMillis(point.getAskedAtMillis());
+                        .setAskedAtMillis(point.getAskedAtMillis())
+                        .setDefaults(point.getDefaults());
         SealedTicket proof = pool.signTicket(withAccount(ticket, hash(request, token.build())));
         if (proof == null) {
             return "";
@@ -132,7 +133,9 @@ public final class ResumeTokens {
         if (ageMillis > GatewayLimits.RESUME_TOKEN_TTL_MILLIS || ticket == null) {
             return null;
         }
-        ResumePoint point = ResumePoints.of(ticket, token.getTurn(), token.getAskedAtMillis());
+        ResumePoint point =
+                ResumePoints.of(
+                        ticket, token.getTurn(), token.getAskedAtMillis(), token.getDefaults());
         // Each attempt needs its own epoch. Attempts are not tracked, so derive the number from
         // elapsed time.
         long attempt = Math.clamp(1 + ageMillis / 100, 1, GatewayLimits.MAX_RESUME_ATTEMPTS);
@@ -168,6 +171,9 @@ public final class ResumeTokens {
         update(digest, HASH_DOMAIN);
         update(digest, request.account());
         update(digest, token.getCallerMark());
+        if (!token.getDefaults().isEmpty()) { // older coordinators accept only tokens without any
+            update(digest, token.getDefaults());
+        }
         digest.update(
                 ByteBuffer.allocate(2 * Integer.BYTES + 4 * Long.BYTES)
                         .putInt(request.chat() ? 1 : 0)

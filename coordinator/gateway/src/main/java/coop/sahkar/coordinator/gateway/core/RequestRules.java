@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
@@ -26,15 +27,8 @@ import org.jspecify.annotations.Nullable;
  * methods are pure. Errors use the field names of the HTTP API.
  */
 public final class RequestRules {
-    static final float MAX_TEMPERATURE = 5;
-
     /** Larger than any vocabulary. */
-    public static final int MAX_TOP_K = 1 << 24;
-
-    static final float MAX_REPETITION_PENALTY = 10;
-
-    /** The maximum absolute value of the frequency and presence penalties. */
-    static final float MAX_PENALTY = 2;
+    public static final int MAX_TOP_K = (int) DefaultParameter.TOP_K.max();
 
     /** The default penalty window: all tokens of the session. */
     public static final int WHOLE_SESSION = -1;
@@ -227,25 +221,15 @@ public final class RequestRules {
 
     private static @Nullable Problem checkSampling(SamplingMessage sampling) {
         Problem[] problems = {
-            checkRange("temperature", sampling.getTemperature(), 0, MAX_TEMPERATURE),
-            checkRange("top_k", sampling.getTopK(), 0, MAX_TOP_K),
-            checkRange("top_p", sampling.getTopP(), 0, 1),
-            checkRange("min_p", sampling.getMinP(), 0, 1),
-            checkRange("typical_p", sampling.getTypicalP(), 0, 1),
-            checkRange(
-                    "repetition_penalty",
-                    sampling.getRepetitionPenalty(),
-                    0.01f,
-                    MAX_REPETITION_PENALTY),
-            checkRange(
-                    "frequency_penalty", sampling.getFrequencyPenalty(), -MAX_PENALTY, MAX_PENALTY),
-            checkRange(
-                    "presence_penalty", sampling.getPresencePenalty(), -MAX_PENALTY, MAX_PENALTY),
-            checkRange(
-                    "penalty_window",
-                    sampling.getPenaltyWindow(),
-                    WHOLE_SESSION,
-                    Limits.MAX_POSITIONS),
+            checkRange(DefaultParameter.TEMPERATURE, sampling.getTemperature()),
+            checkRange(DefaultParameter.TOP_K, sampling.getTopK()),
+            checkRange(DefaultParameter.TOP_P, sampling.getTopP()),
+            checkRange(DefaultParameter.MIN_P, sampling.getMinP()),
+            checkRange(DefaultParameter.TYPICAL_P, sampling.getTypicalP()),
+            checkRange(DefaultParameter.REPETITION_PENALTY, sampling.getRepetitionPenalty()),
+            checkRange(DefaultParameter.FREQUENCY_PENALTY, sampling.getFrequencyPenalty()),
+            checkRange(DefaultParameter.PRESENCE_PENALTY, sampling.getPresencePenalty()),
+            checkRange(DefaultParameter.PENALTY_WINDOW, sampling.getPenaltyWindow()),
             checkBias(sampling.getLogitBiasMap()),
             ExtendedSampling.check(sampling).orElse(null),
             checkRange(
@@ -287,6 +271,10 @@ public final class RequestRules {
                         Problem.inField(
                                 "response_format", "The grammar " + error + "; simplify it."))
                 .orElse(null);
+    }
+
+    private static @Nullable Problem checkRange(DefaultParameter parameter, double value) {
+        return checkRange(parameter.wireName(), value, parameter.min(), parameter.max());
     }
 
     private static @Nullable Problem checkRange(
@@ -410,7 +398,8 @@ public final class RequestRules {
 
     /**
      * Fills in the sampling fields that a gRPC caller left unset: parameters that are neutral at 1
-     * become 1, and a missing seed is replaced.
+     * become 1, and a missing seed is replaced. A request without any is marked to take all of its
+     * model's defaults.
      *
      * @param seed a random nonzero number
      */
@@ -432,6 +421,11 @@ public final class RequestRules {
         if (given.getSeed() == 0) {
             sampling.setSeed(seed);
         }
-        return request.toBuilder().setSampling(sampling).build();
+        GenerateRequest.Builder completed = request.toBuilder().setSampling(sampling);
+        if (!request.hasSampling()) {
+            Stream.of(DefaultParameter.values())
+                    .forEach(one -> completed.addUnsetSampling(one.wireName()));
+        }
+        return completed.build();
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.operator.AdoptedModels;
@@ -55,6 +56,11 @@ public abstract class StubGatewayPool implements GatewayPool {
     @Override
     public Map<String, List<String>> aliases() {
         return Map.of();
+    }
+
+    @Override
+    public ModelDefaultsStatus defaults(String modelId) {
+        return ModelDefaultsStatus.getDefaultInstance();
     }
 
     @Override

@@ -459,7 +459,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
         }
         return signedTicket == null
                 ? null
-                : ResumePoints.of(signedTicket, firstEpoch, requestedAtMillis);
+                : ResumePoints.of(
+                        signedTicket, firstEpoch, requestedAtMillis, request.getAppliedDefaults());
     }
 
     private void record(Report report) {

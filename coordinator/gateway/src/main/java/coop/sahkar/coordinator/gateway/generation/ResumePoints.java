@@ -21,11 +21,13 @@ import org.jspecify.annotations.Nullable;
 public final class ResumePoints {
     private ResumePoints() {}
 
-    public static ResumePoint of(SealedTicket ticket, int firstEpoch, long requestedAtMillis) {
+    public static ResumePoint of(
+            SealedTicket ticket, int firstEpoch, long requestedAtMillis, String defaults) {
         return ResumePoint.newBuilder()
                 .setTicket(Tickets.toWire(ticket))
                 .setTurn(firstEpoch)
                 .setAskedAtMillis(requestedAtMillis)
+                .setDefaults(defaults)
                 .build();
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.llamaserver;
 
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
@@ -29,8 +30,8 @@ import tools.jackson.databind.node.ObjectNode;
 /** Serves llama-server's {@code POST /completion}, {@code POST /infill} and {@code GET /props}. */
 public final class LlamaServerService extends JsonService {
     /** llama-server's sampling defaults. */
-    private static final Map<String, Double> DEFAULTS =
-            Map.of("temperature", 0.8, "top_k", 40.0, "top_p", 0.95, "min_p", 0.05);
+    private static final ModelDefaults DEFAULTS =
+            ModelDefaults.parse("temperature=0.8 top_k=40 top_p=0.95 min_p=0.05");
 
     private static final List<String> COPIED_FIELDS =
             List.of(
@@ -71,7 +72,9 @@ public final class LlamaServerService extends JsonService {
                             RequestIds.of(context),
                             random.nextLong(1, Long.MAX_VALUE));
             OpenAiRequest request =
-                    dispatcher.aliases().select(parsed.withAdjusted(adjusted), Callers.of(context));
+                    dispatcher
+                            .aliases()
+                            .select(parsed.withAdjusted(adjusted), Callers.of(context), DEFAULTS);
             LlamaServerFormat format = new LlamaServerFormat(request, fields, pool.time());
             return dispatcher.start(request, format, Callers.of(context));
         } catch (InvalidRequestException invalid) {
@@ -81,7 +84,6 @@ public final class LlamaServerService extends JsonService {
 
     private static ObjectNode toOpenAi(JsonFields fields, boolean infill) {
         ObjectNode translated = Json.object();
-        DEFAULTS.forEach(translated::put);
         fields.copy(COPIED_FIELDS, translated);
         if (infill) {
             translated.put("prompt", fields.text("input_prefix", ""));
@@ -108,9 +110,16 @@ public final class LlamaServerService extends JsonService {
         }
         ModelStatus model = found.getFirst();
         ObjectNode json = Json.object();
-        json.putObject("default_generation_settings")
-                .put("n_ctx", pool.contextLength(model.getModelId()))
-                .putObject("params");
+        ObjectNode params =
+                json.putObject("default_generation_settings")
+                        .put("n_ctx", pool.contextLength(model.getModelId()))
+                        .putObject("params");
+        ModelDefaults defaults =
+                ModelDefaults.of(pool.defaults(model.getModelId()).getValuesMap()).orElse(DEFAULTS);
+        Map<String, Object> values = defaults.toJson();
+        defaults.values()
+                .keySet()
+                .forEach(one -> params.putPOJO(one.llamaName(), values.get(one.wireName())));
         json.put("total_slots", pool.maxConcurrentGenerations());
         json.put("model_alias", dispatcher.runner().models().shortId(model));
         json.put("model_path", model.getModelId());

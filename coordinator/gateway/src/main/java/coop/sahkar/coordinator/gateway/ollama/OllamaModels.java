@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
+import java.util.ArrayList;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.GatewayPool;
@@ -114,10 +118,10 @@ public final class OllamaModels {
     }
 
     /** {@code POST /api/show}. */
-    static HttpResponse show(ModelStatus model) {
+    static HttpResponse show(ModelStatus model, ModelDefaultsStatus defaults) {
         ObjectNode json = Json.object();
         json.put("modelfile", "");
-        json.put("parameters", "");
+        json.put("parameters", parameters(defaults));
         json.put("template", "");
         json.set("details", details(model));
         ObjectNode info = json.putObject("model_info");
@@ -155,6 +159,17 @@ public final class OllamaModels {
                                             + " /v1/models."));
         }
         return found.getFirst();
+    }
+
+    /** The model's defaults, one per line, by the names of Ollama's options. */
+    private static String parameters(ModelDefaultsStatus defaults) {
+        List<String> lines = new ArrayList<>();
+        ModelDefaults.of(defaults.getValuesMap())
+                .filter(parameter -> parameter != DefaultParameter.REASONING_BUDGET)
+                .values()
+                .forEach((parameter, value) ->
+                        lines.add("%-30s %s".formatted(parameter.llamaName(), value)));
+        return String.join("\n", lines);
     }
 
     private static ObjectNode details(ModelStatus model) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
+import coop.sahkar.proto.ModelDefaults;
 import java.util.Objects;
 import java.util.ArrayList;
 import coop.sahkar.coordinator.gateway.request.SharedParameters;
@@ -14,10 +15,8 @@ import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ReasoningBudgetReader;
-import coop.sahkar.coordinator.gateway.request.SamplingReader;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -30,11 +29,8 @@ import tools.jackson.databind.node.ObjectNode;
  */
 final class OllamaRequests {
     /** Ollama's sampling defaults. */
-    private static final Map<String, Double> DEFAULTS =
-            Map.of(
-                    "temperature", 0.8,
-                    "top_k", 40.0,
-                    "top_p", 0.9);
+    static final ModelDefaults DEFAULTS =
+            ModelDefaults.parse("temperature=0.8 top_k=40 top_p=0.9 penalty_window=64");
 
     private OllamaRequests() {}
 
@@ -193,11 +189,7 @@ final class OllamaRequests {
     }
 
     private static void writeOptions(JsonFields options, ObjectNode translated) {
-        DEFAULTS.forEach(translated::put);
         SharedParameters.copy(options, translated);
-        if (SamplingReader.PENALTY_WINDOW.stream().noneMatch(options::has)) {
-            translated.put("repeat_last_n", 64);
-        }
         long maxTokens =
                 options.integer("num_predict", "options.num_predict", -2, Integer.MAX_VALUE)
                         .orElse(-1);

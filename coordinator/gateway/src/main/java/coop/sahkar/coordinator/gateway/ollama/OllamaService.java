@@ -68,7 +68,9 @@ public final class OllamaService extends JsonService {
             JsonFields fields = RequestBody.parse(httpRequest.content().array());
             ModelStatus model = OllamaModels.find(dispatcher.runner().models(), modelName(fields));
             return switch (operation) {
-                case SHOW -> OllamaModels.show(model);
+                case SHOW ->
+                        OllamaModels.show(
+                                model, dispatcher.runner().pool().defaults(model.getModelId()));
                 case PULL ->
                         throw new InvalidRequestException(
                                 "model",
@@ -112,7 +114,8 @@ public final class OllamaService extends JsonService {
                                                 : model.getModelId(),
                                         RequestIds.of(context),
                                         random.nextLong(1, Long.MAX_VALUE)),
-                                caller);
+                                caller,
+                                OllamaRequests.DEFAULTS);
         OllamaFormat format =
                 new OllamaFormat(
                         operation == Operation.CHAT,

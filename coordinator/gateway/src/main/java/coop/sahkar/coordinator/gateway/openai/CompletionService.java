@@ -92,7 +92,7 @@ public final class CompletionService extends JsonService {
                         ? new ProgressEvents(
                                 dispatcher.workerNames(caller), dispatcher.machineNames(caller))
                         : null;
-        OpenAiRequest request = read(context, rawRequest.body(), seed);
+        OpenAiRequest request = select(context, read(context, rawRequest.body(), seed));
         if (request.prompts().echo()) {
             return HttpResponse.of(
                     echoResolver
@@ -113,21 +113,21 @@ public final class CompletionService extends JsonService {
     }
 
     private OpenAiRequest read(ServiceRequestContext context, byte[] body, long seed) {
-        return dispatcher
-                .aliases()
-                .select(
-                        OpenAiRequest.validated(
-                                dispatcher.runner().models().parseWithDefaultModel(body),
-                                chat,
-                                RequestIds.of(context),
-                                seed),
-                        Callers.of(context));
+        return OpenAiRequest.validated(
+                dispatcher.runner().models().parseWithDefaultModel(body),
+                chat,
+                RequestIds.of(context),
+                seed);
+    }
+
+    private OpenAiRequest select(ServiceRequestContext context, OpenAiRequest request) {
+        return dispatcher.aliases().select(request, Callers.of(context));
     }
 
     /** Returns the generation request whose prompt tokens are to be counted. */
     public GenerateRequest requestToCount(
             ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
-        return read(context, httpRequest.content().array(), 1).generate();
+        return select(context, read(context, httpRequest.content().array(), 1)).generate();
     }
 
     /** Resumes a stream that another coordinator started. */
@@ -142,10 +142,14 @@ public final class CompletionService extends JsonService {
             return ResumableStreamRegistry.notFound();
         }
         StreamMark identity = state.token();
-        OpenAiRequest request = read(context, rawRequest.body(), identity.getSeed());
+        OpenAiRequest request =
+                select(
+                        context,
+                        read(context, rawRequest.body(), identity.getSeed())
+                                .withResume(state.resume()));
         return streams.register(
                 dispatcher.start(
-                        request.withResume(state.resume()),
+                        request,
                         resumableFormat(request, caller, rawRequest, identity, state.position()),
                         caller));
     }

@@ -2,6 +2,10 @@ package coop.sahkar.coordinator.gateway.request;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
+import coop.sahkar.proto.v1.ResumePoint;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -26,7 +30,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Selects the model for a request to an alias of several models: the first that can serve that
- * request, with those that can run now before the others. Thread-safe.
+ * request, with those that can run now before the others. Every request then gets its model's
+ * defaults. Thread-safe.
  *
  * <p>Only a head has the chat template and the tokenizer, so a loaded model's head is asked to
  * count the prompt. A load takes minutes, so for any other model the length is estimated: by a
@@ -45,24 +50,55 @@ public final class AliasSelector {
         this.infill = infill;
     }
 
-    /** Returns the request with the selected model's name. Blocks while heads are asked. */
+    /**
+     * Returns the request with the selected model's name and defaults. Blocks while heads are
+     * asked.
+     */
     public OpenAiRequest select(OpenAiRequest request, Caller caller) {
+        return select(request, caller, ModelDefaults.NONE);
+    }
+
+    /** The same for an API with its own defaults, which rank below the model's. */
+    public OpenAiRequest select(OpenAiRequest request, Caller caller, ModelDefaults dialect) {
         List<GenerateRequest> prompts = new ArrayList<>(List.of(request.generate()));
         prompts.addAll(request.prompts().others());
         GenerateRequest longest =
                 Collections.max(prompts, Comparator.comparingLong(RequestRules::maxPromptTokens));
-        return request.withModel(
-                selectName(longest, request.prompts().fillInMiddle(), caller).join());
+        OpenAiRequest selected =
+                request.withModel(
+                        selectName(longest, request.prompts().fillInMiddle(), caller).join());
+        SamplingDefaults defaults = defaults(selected.generate(), dialect);
+        List<String> adjusted = new ArrayList<>();
+        return selected.mapPrompts(single -> defaults.apply(single, adjusted))
+                .withAdjusted(adjusted.stream().distinct().toList());
     }
 
     /**
-     * Returns a gRPC request with the selected model's name.
+     * Returns a gRPC request with the selected model's name and defaults.
      *
      * @throws InvalidRequestException see {@link ModelResolver#resolveFixed}
      */
     public CompletableFuture<GenerateRequest> select(GenerateRequest request, Caller caller) {
         return selectName(request, null, caller)
-                .thenApply(name -> request.toBuilder().setModel(name).build());
+                .thenApply(name -> request.toBuilder().setModel(name).build())
+                .thenApply(selected ->
+                        defaults(selected, ModelDefaults.NONE).apply(selected, new ArrayList<>()));
+    }
+
+    /** A resumed generation keeps the defaults that it began with. */
+    private SamplingDefaults defaults(GenerateRequest request, ModelDefaults dialect) {
+        if (request.hasResume()) {
+            ResumePoint point = request.getResume().getPoint();
+            ModelDefaults original = ModelDefaults.parse(point.getDefaults());
+            Ticket ticket =
+                    original.isEmpty() ? null : runner.pool().verifyTicket(point.getTicket());
+            return new SamplingDefaults(
+                    original, dialect, ticket != null && !ticket.extendedSampling());
+        }
+        ModelDefaultsStatus status =
+                runner.pool().defaults(models.resolveId(request.getModel()).orElse(""));
+        return new SamplingDefaults(
+                ModelDefaults.of(status.getValuesMap()), dialect, status.getOlderWorkers());
     }
 
     private CompletableFuture<String> selectName(

@@ -44,7 +44,7 @@ final class ExtendedSamplingReader {
     private static final float DEFAULT_DRY_BASE = 1.75f;
     private static final int DEFAULT_DRY_ALLOWED_LENGTH = 2;
     private static final List<String> DEFAULT_BREAKERS = List.of("\n", ":", "\"", "*");
-    private static final float DEFAULT_XTC_THRESHOLD = 0.1f;
+    static final float DEFAULT_XTC_THRESHOLD = 0.1f;
 
     /** No two tokens can exceed this probability, so a higher threshold turns XTC off. */
     private static final float MAX_XTC_THRESHOLD = 0.5f;
@@ -119,14 +119,26 @@ final class ExtendedSamplingReader {
     private static void readXtc(
             JsonFields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
         float probability = number(fields, "xtc_probability", 0);
+        float threshold = number(fields, "xtc_threshold", DEFAULT_XTC_THRESHOLD);
         if (probability == 0) {
+            if (!fields.has("xtc_probability") && fields.has("xtc_threshold")) {
+                extended.setXtcThreshold(threshold); // for the model's default probability
+            }
             return;
         }
-        float threshold = number(fields, "xtc_threshold", DEFAULT_XTC_THRESHOLD);
         if (threshold > MAX_XTC_THRESHOLD && threshold <= 1) {
             adjusted.add("xtc_probability");
         } else {
             extended.setXtcProbability(probability).setXtcThreshold(threshold);
+        }
+    }
+
+    /** Clears both XTC fields if either turns it off. */
+    static void clearInactiveXtc(ExtendedSamplingMessage.Builder extended) {
+        float threshold = extended.getXtcThreshold();
+        if (extended.getXtcProbability() == 0
+                || (threshold > MAX_XTC_THRESHOLD && threshold <= 1)) {
+            extended.clearXtcProbability().clearXtcThreshold();
         }
     }
 

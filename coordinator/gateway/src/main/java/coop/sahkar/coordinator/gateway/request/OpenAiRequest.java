@@ -152,7 +152,7 @@ public record OpenAiRequest(
     }
 
     /** Returns a copy with a change applied to every prompt's request. */
-    private OpenAiRequest mapPrompts(UnaryOperator<GenerateRequest> change) {
+    OpenAiRequest mapPrompts(UnaryOperator<GenerateRequest> change) {
         List<GenerateRequest> others = prompts.others().stream().map(change).toList();
         return with(change.apply(generate), adjusted, prompts.withOthers(others));
     }
@@ -235,6 +235,7 @@ public record OpenAiRequest(
                         .setChances(logprobCount(fields, chat))
                         .setGrammar(grammar));
         ReasoningBudgetReader.read(fields, generate, adjustedFields);
+        SamplingReader.markUnset(fields, generate);
         generate.setMaxTokens(maxTokens(fields, chat));
         generate.setWithoutDrafts(fields.flag("without_drafts"));
         readStop(fields.get("stop"), generate);

@@ -42,14 +42,9 @@ final class SamplerOrder {
     /** Characters of an unknown name that an error message repeats. */
     private static final int MAX_QUOTED_CHARS = 40;
 
-    /** llama.cpp's other names, and the letters of its short form. */
+    /** The letters of llama.cpp's short form. */
     private static final Map<String, String> ALIASES =
             Map.ofEntries(
-                    Map.entry("typical_p", "typ_p"),
-                    Map.entry("typical", "typ_p"),
-                    Map.entry("typ", "typ_p"),
-                    Map.entry("nucleus", "top_p"),
-                    Map.entry("temp", "temperature"),
                     Map.entry("e", "penalties"),
                     Map.entry("d", "dry"),
                     Map.entry("s", "top_n_sigma"),
@@ -89,12 +84,10 @@ final class SamplerOrder {
      */
     static void apply(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
         String field = fields.firstPresent(NAMES);
-        List<String> entries = entries(fields, field);
-        if (entries.isEmpty()) {
+        List<SamplerType> order = read(fields, adjusted);
+        if (order.isEmpty()) {
             return;
         }
-        List<SamplerType> order =
-                field.equals(SAMPLERS) ? named(entries, adjusted) : numbered(entries);
         for (SamplerType type : SamplerType.values()) {
             if (!order.contains(type)) {
                 turnOff(type, fields, sampling, adjusted);
@@ -104,8 +97,44 @@ final class SamplerOrder {
         if (Set.copyOf(active).size() < active.size()) {
             throw new InvalidRequestException(field, field + " may name each sampler only once.");
         }
+        setOrder(active, sampling);
+    }
+
+    /** Returns the request's order; empty if it has none. */
+    static List<SamplerType> read(JsonFields fields, List<String> adjusted) {
+        String field = fields.firstPresent(NAMES);
+        List<String> entries = entries(fields, field);
+        if (entries.isEmpty()) {
+            return List.of();
+        }
+        return field.equals(SAMPLERS) ? named(entries, adjusted) : numbered(entries);
+    }
+
+    /**
+     * Applies an order after defaults were added. It turns off the defaults that it omits, but a
+     * sampler that the request turned on gets its usual place.
+     *
+     * @param requested the parameters without the defaults
+     */
+    static void applyToDefaults(
+            List<SamplerType> listed, SamplingMessage requested, SamplingMessage.Builder sampling) {
+        List<SamplerType> order = new ArrayList<>(listed);
+        for (SamplerType type : SamplerType.values()) {
+            if (!order.contains(type) && isOn(type, requested.toBuilder())) {
+                order.add(
+                        (int) order.stream().takeWhile(other -> other.compareTo(type) < 0).count(),
+                        type);
+            } else if (!order.contains(type)) {
+                turnOff(type, sampling);
+            }
+        }
+        setOrder(order.stream().distinct().filter(type -> isOn(type, sampling)).toList(), sampling);
+    }
+
+    private static void setOrder(List<SamplerType> active, SamplingMessage.Builder sampling) {
+        ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder().clearSamplers();
         if (!active.equals(active.stream().sorted().toList())) {
-            active.forEach(type -> sampling.getExtendedBuilder().addSamplers(type.wireName()));
+            active.forEach(type -> extended.addSamplers(type.wireName()));
         }
     }
 
@@ -148,7 +177,7 @@ final class SamplerOrder {
             if (name.equals("infill")) { // editor plugins always send it, and work without it
                 adjusted.add(SAMPLERS);
             } else if (!INACTIVE.contains(name)) {
-                order.add(SamplerType.named(name).orElseThrow(() -> unknown(entry)));
+                order.add(SamplerType.parse(name).orElseThrow(() -> unknown(entry)));
             }
         }
         if (!order.contains(TOP_A)) { // llama.cpp has no top-a, so its clients never list it
@@ -190,10 +219,13 @@ final class SamplerOrder {
             JsonFields fields,
             SamplingMessage.Builder sampling,
             List<String> adjusted) {
-        if (!isOn(type, sampling)) {
-            return;
+        if (isOn(type, sampling)) {
+            parameters(type).stream().filter(fields::has).forEach(adjusted::add);
+            turnOff(type, sampling);
         }
-        parameters(type).stream().filter(fields::has).forEach(adjusted::add);
+    }
+
+    private static void turnOff(SamplerType type, SamplingMessage.Builder sampling) {
         ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
         switch (type) {
             case PENALTIES ->

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.request;
 
+import java.util.ArrayList;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -12,7 +15,7 @@ import tools.jackson.databind.JsonNode;
 
 /**
  * Parses the sampling parameters. Absent samplers are disabled, and the temperature defaults to 1,
- * as with OpenAI. {@link RequestRules} checks the ranges.
+ * as with OpenAI, until {@link SamplingDefaults} applies. {@link RequestRules} checks the ranges.
  */
 public final class SamplingReader {
     /** Replaces a top_p of 0, which means unset on the wire. Both keep only the top token. */
@@ -28,7 +31,7 @@ public final class SamplingReader {
     static final List<String> TYPICAL_P = List.of("typical_p", "typ_p", "typical");
     static final List<String> REPETITION_PENALTY =
             List.of("repetition_penalty", "repeat_penalty", "rep_pen");
-    public static final List<String> PENALTY_WINDOW =
+    private static final List<String> PENALTY_WINDOW =
             List.of("repeat_last_n", "penalty_window", "rep_pen_range", "repetition_penalty_range");
     private static final List<String> SEED = List.of("seed", "sampler_seed");
     private static final List<String> IGNORE_EOS = List.of("ignore_eos", "ban_eos_token");
@@ -94,6 +97,42 @@ public final class SamplingReader {
         return sampling.build();
     }
 
+    /**
+     * Notes what {@link SamplingDefaults} needs: the omitted parameters, and the request's order.
+     */
+    static void markUnset(JsonFields fields, GenerateRequest.Builder generate) {
+        for (DefaultParameter parameter : DefaultParameter.values()) {
+            if (!isSet(parameter, fields, generate.getSampling())) {
+                generate.addUnsetSampling(parameter.wireName());
+            }
+        }
+        SamplerOrder.read(fields, new ArrayList<>())
+                .forEach(type -> generate.addSamplerOrder(type.wireName()));
+    }
+
+    private static boolean isSet(
+            DefaultParameter parameter, JsonFields fields, SamplingMessage sampling) {
+        boolean named = fields.has(parameter.wireName());
+        boolean penaltiesOff =
+                fields.integer("repeat_last_n", -1, Limits.MAX_POSITIONS).orElse(-1) == 0;
+        return switch (parameter) {
+            case TEMPERATURE ->
+                    named
+                            || !fields.flag("do_sample", true)
+                            || (sampling.getExtended().getDynatempRange() > 0
+                                    && number(fields, "dynatemp_range", 0)
+                                            <= 0); // from its two bounds
+            case TYPICAL_P -> TYPICAL_P.stream().anyMatch(fields::has);
+            case REPETITION_PENALTY ->
+                    penaltiesOff || REPETITION_PENALTY.stream().anyMatch(fields::has);
+            case FREQUENCY_PENALTY, PRESENCE_PENALTY -> penaltiesOff || named;
+            case PENALTY_WINDOW -> PENALTY_WINDOW.stream().anyMatch(fields::has);
+            case SAMPLERS -> SamplerOrder.NAMES.stream().anyMatch(fields::has);
+            case TOP_K, TOP_P, MIN_P, XTC_PROBABILITY, XTC_THRESHOLD -> named;
+            case REASONING_BUDGET -> true; // its own message says whether it is set
+        };
+    }
+
     private static long seed(JsonFields fields, long randomSeed) {
         String name = fields.firstPresent(SEED);
         JsonNode seed = fields.get(name);
@@ -111,7 +150,10 @@ public final class SamplingReader {
     }
 
     private static float probabilityMass(JsonFields fields, String name) {
-        float value = number(fields, name, 1);
+        return probabilityMass(number(fields, name, 1));
+    }
+
+    static float probabilityMass(float value) {
         return value == 0 ? ALMOST_ZERO : value;
     }
 

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import java.util.Set;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
@@ -93,6 +96,11 @@ public final class ResponsesService extends JsonService {
                         random.nextLong(1, Long.MAX_VALUE));
         OpenAiRequest selected = dispatcher.aliases().select(parsed.request(), caller);
         fields.object().put("model", selected.generate().getModel());
+        // The response repeats these fields.
+        ModelDefaults.parse(selected.generate().getAppliedDefaults())
+                .filter(Set.of(DefaultParameter.TEMPERATURE, DefaultParameter.TOP_P)::contains)
+                .byName()
+                .forEach((name, value) -> fields.object().put(name, Double.parseDouble(value)));
         return new ResponseRequest(
                 selected, fields, parsed.history(), parsed.tools(), parsed.store());
     }

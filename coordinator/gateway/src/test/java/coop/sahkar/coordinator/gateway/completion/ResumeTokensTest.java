@@ -174,7 +174,7 @@ class ResumeTokensTest {
     private ResumePoint point(Ticket ticket) {
         SealedTicket sealed = pool.signTicket(ticket);
         assertThat(sealed).isNotNull();
-        return ResumePoints.of(sealed, 1, START_MILLIS);
+        return ResumePoints.of(sealed, 1, START_MILLIS, "top_k=1");
     }
 
     private static Ticket ticket(String caller, int stages) {

@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.base.ModelNames;
+import java.util.stream.Stream;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
@@ -120,6 +122,24 @@ final class ModelReadiness {
                                     && shard.getBytesTotal() > 0)) {
                 pendingAtNanos = System.nanoTime();
             }
+        }
+    }
+
+    /** States a published model's request defaults, and its file's values that cannot apply. */
+    static List<String> describeDefaults(PoolOptions pool, String modelId) {
+        try {
+            ModelCoverage model =
+                    coverage(
+                            PoolCalls.status(pool.addresses(), pool.publisherTransport()), modelId);
+            DefaultsReport report =
+                    new DefaultsReport(
+                            model.getNameIsTaken() ? modelId : ModelNames.of(modelId),
+                            model.getDefaults());
+            return Stream.concat(report.summary().stream(), report.unapplied().stream())
+                    .map(line -> ModelNames.of(modelId) + ": " + line)
+                    .toList();
+        } catch (CommandFailure _) {
+            return List.of();
         }
     }
 

@@ -14,24 +14,23 @@ final class SamplingOptions {
     @Option(
             names = {"-t", "--temperature"},
             paramLabel = "T",
-            defaultValue = "0",
             description =
-                    "Sampling temperature. 0, the default, is greedy; 1 samples from the model's own distribution.")
-    private double temperature;
+                    "Sampling temperature: 0 is greedy, and 1 samples from the model's own distribution. Default: the model's, or else 0.")
+    private @Nullable Double temperature;
 
     @Option(
             names = "--top-p",
             paramLabel = "P",
-            defaultValue = "1",
-            description = "Keep the smallest set of tokens with this probability. Default 1: all.")
-    private double topP;
+            description =
+                    "Keep the smallest set of tokens with this probability. Default: the model's, or else all.")
+    private @Nullable Double topP;
 
     @Option(
             names = "--top-k",
             paramLabel = "K",
-            defaultValue = "0",
-            description = "Keep the K likeliest tokens. Default 0: all.")
-    private int topK;
+            description =
+                    "Keep the K likeliest tokens; 0 keeps all. Default: the model's, or else all.")
+    private @Nullable Integer topK;
 
     @Option(
             names = "--seed",
@@ -70,11 +69,18 @@ final class SamplingOptions {
     GenerationOptions options() {
         GenerationOptions.Builder options =
                 GenerationOptions.builder()
-                        .temperature(temperature)
-                        .topP(topP)
-                        .topK(topK)
+                        .fallbackTemperature(0)
                         .maxTokens(maxTokens)
                         .stop(stop.toArray(String[]::new));
+        if (temperature != null) {
+            options.temperature(temperature);
+        }
+        if (topP != null) {
+            options.topP(topP);
+        }
+        if (topK != null) {
+            options.topK(topK);
+        }
         if (seed != null) {
             options.seed(seed);
         }
