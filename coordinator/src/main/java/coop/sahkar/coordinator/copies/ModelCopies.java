@@ -372,7 +372,9 @@ public final class ModelCopies implements AutoCloseable {
     }
 
     private static long bytesOf(ModelRecord model) {
-        return model.manifest().fileBytes() + model.manifest().projector().fileBytes();
+        return model.manifest().fileBytes()
+                + model.manifest().separateMtpBytes()
+                + model.manifest().projector().fileBytes();
     }
 
     @Override

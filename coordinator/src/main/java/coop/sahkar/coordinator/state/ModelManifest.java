@@ -83,6 +83,14 @@ public record ModelManifest(
         return memoryProfile.map(MemoryProfile::projector).orElse(ProjectorProfile.NONE);
     }
 
+    /** Returns the size of the model's MTP block if that is in a separate file, otherwise 0. */
+    public long separateMtpBytes() {
+        boolean inFile =
+                tensors.stream()
+                        .anyMatch(tensor -> tensor.name().startsWith("blk." + blockCount + "."));
+        return inFile ? 0 : memoryProfile.map(profile -> profile.mtp().blockBytes()).orElse(0L);
+    }
+
     /** True if the model was published with a projector. */
     public boolean readsImages() {
         return projector().isPresent();

@@ -43,7 +43,12 @@ class AdviceOptionsTest {
                     "worker",
                     List.of("WorkerConsole", "ConnectionReporter", "WorkerJoin"),
                     "publish",
-                    List.of("ModelReadiness", "ModelLocator", "ProjectorLocator", "MemoryEstimate"),
+                    List.of(
+                            "ModelReadiness",
+                            "ModelLocator",
+                            "SidecarKind",
+                            "SidecarOptions",
+                            "MemoryEstimate"),
                     "models",
                     List.of("FitClient", "FitTable", "DiskUsage"),
                     "doctor",

@@ -439,7 +439,7 @@ public record ModelFootprint(
         long sequences = 1L + sessions;
         // A batch's states are in the trunk's output, in the block's input, and in two copies of
         // that.
-        long states = sequences * MTP_HISTORY_ROWS + 4L * rows;
+        long states = (sequences * MTP_HISTORY_ROWS + 4L * rows) * profile.mtp().streams();
         return (sequences * buffers.vocabulary() + states * buffers.width()) * Float.BYTES;
     }
 }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
+import static java.lang.foreign.ValueLayout.JAVA_INT;
 
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
@@ -29,10 +30,14 @@ final class MtpBindings {
 
     private final MethodHandle enable;
     private final MethodHandle read;
+    private final MethodHandle model;
+    private final MethodHandle outputWidth;
 
     private MtpBindings(Symbols symbols, String enableName, String readName) {
         enable = symbols.ofVoid(enableName, ADDRESS, JAVA_BOOLEAN, JAVA_BOOLEAN);
         read = symbols.of(readName, ADDRESS, ADDRESS);
+        model = symbols.of("llama_get_model", ADDRESS, ADDRESS);
+        outputWidth = symbols.of("llama_model_n_embd_out", JAVA_INT, ADDRESS);
     }
 
     /** Returns null for a library without these functions. */
@@ -52,6 +57,15 @@ final class MtpBindings {
     void setOutput(MemorySegment context, boolean enabled, boolean masked) {
         try {
             enable.invokeExact(context, enabled, masked);
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    /** Floats per hidden state; in some architectures it has all residual streams. */
+    int width(MemorySegment context) {
+        try {
+            return (int) outputWidth.invokeExact((MemorySegment) model.invokeExact(context));
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

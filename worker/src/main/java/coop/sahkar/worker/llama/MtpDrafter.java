@@ -34,6 +34,9 @@ import org.slf4j.LoggerFactory;
  *   <li>An image row has a placeholder token, and its index as its position.
  * </ul>
  *
+ * <p>The block of a hybrid model has no recurrent layer, but llama.cpp may give its context the
+ * limits of one: only whole sequences are copied, and one that shares its state is not truncated.
+ *
  * <p>A failure switches drafting off for the stage, and never fails a batch.
  */
 final class MtpDrafter implements AutoCloseable {
@@ -51,6 +54,7 @@ final class MtpDrafter implements AutoCloseable {
     private final MemorySegment trunk;
     private final MemorySegment context;
     private final int vocabulary;
+    private final boolean hybrid;
     private final long rowBytes;
     private final RecentHiddenStates history;
     private final Batch batch;
@@ -90,7 +94,8 @@ final class MtpDrafter implements AutoCloseable {
         abi = model.library().abi();
         calls = model.library().contexts();
         vocabulary = model.vocabulary().size();
-        int width = model.width();
+        hybrid = model.isHybrid();
+        int width = bindings.width(trunk);
         int rows = options.maxRows();
         rowBytes = (long) width * Float.BYTES;
         scratch = options.maxSequences() - 1;
@@ -211,7 +216,10 @@ final class MtpDrafter implements AutoCloseable {
         List<Integer> tokens = new ArrayList<>();
         List<Integer> percents = new ArrayList<>();
         // Drafting in the sequence itself saves sharing its whole prefix with another.
-        abi.copy(context, sequence, scratch, first, -1);
+        // A hybrid model never continues from the rejected rows after the sampled one.
+        if (!hybrid) {
+            abi.copy(context, sequence, scratch, first, -1);
+        }
         abi.truncate(context, sequence, first);
         while (state != null && tokens.size() < Math.min(count, Limits.MAX_DRAFTS)) {
             int input = tokens.isEmpty() ? known(token) : tokens.getLast();
@@ -227,8 +235,10 @@ final class MtpDrafter implements AutoCloseable {
             state = hiddenStates(context, 1);
         }
         abi.truncate(context, sequence, first);
-        abi.copyAll(context, scratch, sequence);
-        abi.truncate(context, scratch, 0);
+        if (!hybrid) {
+            abi.copyAll(context, scratch, sequence);
+            abi.truncate(context, scratch, 0);
+        }
         return active ? new MtpDrafts(tokens, percents) : MtpDrafts.NONE;
     }
 
@@ -275,7 +285,13 @@ final class MtpDrafter implements AutoCloseable {
     /** Gives {@code to}, which holds {@code shared} positions, the later ones up to {@code end}. */
     void branch(int from, int to, int shared, int end) {
         flush();
-        abi.copy(context, from, to, shared, end);
+        if (hybrid) {
+            abi.copyAll(context, from, to);
+            // A copy of an empty sequence removes the shared recurrent state, and keeps the KV.
+            abi.copyAll(context, scratch, to);
+        } else {
+            abi.copy(context, from, to, shared, end);
+        }
         history.copy(from, end, history, to);
     }
 

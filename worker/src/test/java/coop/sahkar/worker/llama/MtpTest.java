@@ -10,15 +10,35 @@ import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
+import coop.sahkar.model.gguf.MtpFiles;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
+import coop.sahkar.model.gguf.SplitFiles;
 import coop.sahkar.model.gguf.TensorSource;
+import coop.sahkar.model.gguf.TensorSummary;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.model.hub.FakeHub;
+import coop.sahkar.model.hub.HubClient;
+import coop.sahkar.model.hub.HubConnection;
+import coop.sahkar.model.hub.HubModel;
+import coop.sahkar.model.hub.HubName;
+import coop.sahkar.model.store.ShardStore;
+import coop.sahkar.model.store.disk.StoredFile;
+import coop.sahkar.model.store.disk.TensorStore;
+import coop.sahkar.model.store.piece.Cancellation;
+import coop.sahkar.model.store.piece.FetchPolicy;
+import coop.sahkar.model.store.piece.FetchProgress;
+import coop.sahkar.model.store.publish.ModelOrigin;
+import coop.sahkar.model.store.publish.ModelWithMtp;
+import coop.sahkar.model.store.publish.RemoteModel;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.boundarylog.FakeDisk;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.ImageSpan;
@@ -28,6 +48,7 @@ import coop.sahkar.worker.stage.OffloadedKv;
 import coop.sahkar.worker.stage.StageException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -45,6 +66,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** The drafts of a tail's multi-token prediction block, with random weights. */
 class MtpTest {
     private static final int PROMPT = 24;
+    private static final int WIDTH = 64;
     private static final int DRAFTS = 3;
     private static final int MAX_ROWS = 64;
     private static final int KV_CELLS = 256;
@@ -73,6 +95,8 @@ class MtpTest {
         "QWEN35, 241 375 461 182 73 494 242 339 96",
         "QWEN35MOE, 428 501 230 356 310 342 432 386 406",
         "QWEN3NEXT, 55 168 39 134 382 204 385 44 296",
+        "QWEN4EXP, 31 127 247 492 26 360 278 398 153",
+        "GLM5_NEXT, 215 95 8 42 167 256 124 470 202",
         "GLM4MOE, 366 376 231 143 419 89 155 5 451",
         "DEEPSEEK2, 219 387 192 287 109 168 81 249 195",
         "DEEPSEEK32, 206 54 346 307 426 103 241 272 396",
@@ -82,14 +106,18 @@ class MtpTest {
     })
     void draftsEqualThoseOfLlamaCpp(Architecture architecture, String expected) throws Exception {
         Path model = write(architecture);
-        Chain unsplit = new Chain(model, false, true);
-        Chain split = new Chain(model, true, true);
+        Chain unsplit = chain(model, false, true);
+        Chain split = chain(model, true, true);
+        Chain fromHub = new Chain(shardsFromHub(model));
         List<Integer> tokens = new ArrayList<>();
         int length = 0;
         for (int end : new int[] {PROMPT, PROMPT + 1, 40}) {
             MtpDrafts drafts = split.feed(0, length, end);
 
             assertThat(drafts).isEqualTo(unsplit.feed(0, length, end));
+            assertThat(drafts)
+                    .as("with a separate MTP file")
+                    .isEqualTo(fromHub.feed(0, length, end));
             assertThat(drafts.percents()).allMatch(percent -> percent > 0 && percent <= 100);
             tokens.addAll(drafts.tokens());
             length = end;
@@ -104,11 +132,11 @@ class MtpTest {
      * depends on that.
      */
     @ParameterizedTest
-    @EnumSource(names = {"QWEN35", "GLM4MOE", "GLM_DSA", "MIMO2"})
+    @EnumSource(names = {"QWEN35", "QWEN4EXP", "GLM5_NEXT", "GLM4MOE", "GLM_DSA", "MIMO2"})
     void theBlockChangesNoLogit(Architecture architecture) throws Exception {
         Path model = write(architecture);
-        Chain with = new Chain(model, true, true);
-        Chain without = new Chain(model, true, false);
+        Chain with = chain(model, true, true);
+        Chain without = chain(model, true, false);
         assertThat(with.feed(0, 0, PROMPT).tokens()).hasSize(DRAFTS);
         assertThat(without.feed(0, 0, PROMPT)).isEqualTo(MtpDrafts.NONE);
         assertThat(with.logits()).containsExactly(without.logits(), within(1e-4f));
@@ -128,9 +156,9 @@ class MtpTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"QWEN35", "GLM4MOE", "DEEPSEEK32", "STEP35"})
+    @EnumSource(names = {"QWEN35", "QWEN4EXP", "GLM5_NEXT", "GLM4MOE", "DEEPSEEK32", "STEP35"})
     void draftsSurviveRollbackCopyAndOffload(Architecture architecture) throws Exception {
-        Chain chain = new Chain(write(architecture), true, true);
+        Chain chain = chain(write(architecture), true, true);
         chain.feed(0, 0, PROMPT);
         MtpDrafts expected = chain.feed(0, PROMPT, PROMPT + 1);
         chain.truncate(0, PROMPT);
@@ -158,9 +186,42 @@ class MtpTest {
         assertClose(chain.feed(2, PROMPT, PROMPT + 1), expected, "restored");
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"QWEN4EXP", "GLM5_NEXT"})
+    void aHybridSequenceAndItsCopyRollBackIndependently(Architecture architecture)
+            throws Exception {
+        Chain chain = chain(write(architecture), true, true);
+        chain.feed(0, 0, PROMPT + 1);
+        MtpDrafts expected = chain.feed(0, PROMPT + 1, PROMPT + 6);
+        chain.stages.forEach(stage -> stage.branch(0, 1, 0, PROMPT + 6));
+        chain.stages.forEach(stage -> stage.branch(0, 2, 0, PROMPT + 6));
+        MtpDrafts next = chain.feed(1, PROMPT + 6, PROMPT + 7);
+
+        chain.truncate(0, PROMPT + 1);
+        assertClose(chain.feed(0, PROMPT + 1, PROMPT + 6), expected, "the original");
+        try (OffloadedKv kv = Objects.requireNonNull(chain.tail().offload(2, Long.MAX_VALUE))) {
+            assertThat(chain.tail().restore(kv, 2, kv.positions())).isTrue();
+        }
+        assertClose(chain.feed(2, PROMPT + 6, PROMPT + 7), next, "an unused copy, restored");
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"QWEN4EXP", "GLM5_NEXT"})
+    void aBlockWithAnIndexerDraftsWithoutItsEarlierPositions(Architecture architecture)
+            throws Exception {
+        Chain chain = chain(write(architecture), false, true);
+        chain.fill(0, 0, PROMPT + 1);
+        chain.tail().compute(chain.rows);
+
+        assertThat(chain.feed(0, PROMPT + 1, PROMPT + 2).tokens()).hasSize(DRAFTS);
+        assertThat(chain.feed(0, PROMPT + 2, 2 * PROMPT).tokens()).hasSize(DRAFTS);
+        chain.truncate(0, PROMPT + 2);
+        assertThat(chain.feed(0, PROMPT + 2, PROMPT + 3).tokens()).hasSize(DRAFTS);
+    }
+
     @Test
     void eachBranchOfATreeHasItsOwnDrafts() throws Exception {
-        Chain chain = new Chain(write(Architecture.GLM4MOE), true, true);
+        Chain chain = chain(write(Architecture.GLM4MOE), true, true);
         chain.feed(0, 0, PROMPT);
         chain.feed(0, PROMPT, PROMPT + 1);
         MtpDrafts expected = chain.feed(0, PROMPT + 1, PROMPT + 2);
@@ -183,8 +244,8 @@ class MtpTest {
     @Test
     void aSequenceThatWasSavedWithoutTheBlockGetsDraftsToo() throws Exception {
         Path model = write(Architecture.GLM4MOE);
-        Chain older = new Chain(model, false, false);
-        Chain chain = new Chain(model, false, true);
+        Chain older = chain(model, false, false);
+        Chain chain = chain(model, false, true);
         older.feed(0, 0, PROMPT);
         try (OffloadedKv saved = Objects.requireNonNull(older.tail().offload(0, Long.MAX_VALUE))) {
             assertThat(chain.tail().restore(saved, 0, PROMPT)).isTrue();
@@ -199,7 +260,7 @@ class MtpTest {
 
     @Test
     void rowsThatWereQueuedGiveTheSameDrafts() throws Exception {
-        Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
+        Chain chain = chain(write(Architecture.GLM4MOE), false, true);
         int length = MAX_ROWS + PROMPT;
         chain.feed(0, 0, PROMPT);
         MtpDrafts expected = chain.feed(0, PROMPT, length);
@@ -214,7 +275,7 @@ class MtpTest {
 
     @Test
     void aSessionThatWantsNoDraftsLeavesTheBlockEmpty() throws Exception {
-        Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
+        Chain chain = chain(write(Architecture.GLM4MOE), false, true);
         long[] bytes = new long[2];
         for (int sequence = 0; sequence < 2; sequence++) {
             chain.fill(sequence, 0, PROMPT);
@@ -231,9 +292,10 @@ class MtpTest {
         assertThat(bytes[0]).isLessThan(bytes[1]);
     }
 
-    @Test
-    void aFullKvCacheStillHasRoomForDrafts() throws Exception {
-        Chain chain = new Chain(write(Architecture.GLM4MOE), false, true);
+    @ParameterizedTest
+    @EnumSource(names = {"GLM4MOE", "QWEN4EXP", "GLM5_NEXT"})
+    void aFullKvCacheStillHasRoomForDrafts(Architecture architecture) throws Exception {
+        Chain chain = chain(write(architecture), false, true);
         for (int length = 0; length < chain.tail().shape().kvCells(); length += MAX_ROWS) {
             chain.feed(0, length, length + MAX_ROWS);
         }
@@ -242,9 +304,10 @@ class MtpTest {
                 .hasSize(Limits.MAX_DRAFTS);
     }
 
-    @Test
-    void draftsContinueAfterAnImage() throws Exception {
-        Chain chain = new Chain(write(Architecture.QWEN35), true, true);
+    @ParameterizedTest
+    @EnumSource(names = {"QWEN35", "QWEN4EXP"})
+    void draftsContinueAfterAnImage(Architecture architecture) throws Exception {
+        Chain chain = chain(write(architecture), true, true);
         chain.feed(0, 0, PROMPT);
         ImageSpan image = new ImageSpan(PROMPT, new ImageTile(12, 4, true));
         chain.rows.clear();
@@ -253,8 +316,7 @@ class MtpTest {
         }
         chain.rows.markImage(image);
         chain.rows.setImageRows(
-                chain.rows.hidden.asSlice(
-                        0, image.tile().rows() * chain.rows.hiddenOf(0).byteSize()));
+                chain.rows.hidden.asSlice(0, (long) image.tile().rows() * WIDTH * Float.BYTES));
         chain.compute();
 
         assertThat(chain.feed(0, image.end(), image.end() + 2).tokens()).hasSize(DRAFTS);
@@ -263,12 +325,12 @@ class MtpTest {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"QWEN35", "GLM4MOE", "MIMO2"})
+    @EnumSource(names = {"QWEN35", "QWEN4EXP", "GLM5_NEXT", "GLM4MOE", "MIMO2"})
     void aTailWithTheBlockGivesEmbeddings(Architecture architecture) throws Exception {
         Path model = write(architecture);
         List<float[]> embeddings = new ArrayList<>();
         for (boolean mtp : new boolean[] {true, false}) {
-            Chain chain = new Chain(model, false, mtp);
+            Chain chain = chain(model, false, mtp);
             chain.fill(0, 0, PROMPT);
             chain.rows.requestEmbeddings();
             chain.compute();
@@ -296,7 +358,7 @@ class MtpTest {
         new RandomModel(
                         architecture,
                         blocks,
-                        64,
+                        WIDTH,
                         2,
                         1,
                         32,
@@ -312,36 +374,94 @@ class MtpTest {
         return path;
     }
 
+    private record Shard(Span span, Path file) {}
+
+    private static List<Span> spans(GgufManifest manifest, boolean split) {
+        int blocks = manifest.blockCount();
+        int cut = manifest.splitPoints().starts().getLast();
+        return split
+                ? List.of(new Span(0, cut), new Span(cut, blocks))
+                : List.of(new Span(0, blocks));
+    }
+
+    private Chain chain(Path model, boolean split, boolean mtp) throws Exception {
+        List<Shard> shards = new ArrayList<>();
+        try (GgufFile file = GgufFile.open(model)) {
+            GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
+            for (Span span : spans(manifest, split)) {
+                Path path = folder.resolve(opened.size() + "-" + span.first() + ".gguf");
+                ShardAssembler.assemble(
+                        ShardPlan.of(manifest, span, file.metadata(), mtp),
+                        TensorSource.of(file),
+                        path,
+                        ProgressListener.NONE);
+                shards.add(new Shard(span, path));
+            }
+        }
+        return new Chain(shards);
+    }
+
+    /** Downloads the model from a repository that has it in two parts, and its block apart. */
+    private List<Shard> shardsFromHub(Path model) throws Exception {
+        Path repository = folder.resolve("repository");
+        MtpFiles.writeBlock(model, repository.resolve("MTP/mtp-random-F32.gguf"));
+        Path trunk = MtpFiles.writeTrunk(model, folder.resolve("trunk.gguf"));
+        SplitFiles.write(
+                trunk, Files.createDirectory(repository.resolve("F32")), "random-F32", 2, false);
+        Time time = TestDefaults.TIME;
+        ShardStore store =
+                new ShardStore(
+                        TensorStore.open(folder.resolve("store"), 1L << 30, time),
+                        FetchPolicy.DEFAULT,
+                        Transport.OPEN,
+                        time);
+        List<Shard> shards = new ArrayList<>();
+        try (FakeHub hub = new FakeHub();
+                HubConnection web = HubConnection.of(hub.environment(), TestDefaults.HANG)) {
+            hub.add("user/repo", repository, "");
+            HubModel found =
+                    new HubClient(web, time).find(HubName.of("user/repo", "").orElseThrow());
+            try (ModelOrigin origin =
+                    ModelWithMtp.of(
+                            RemoteModel.open(found, web, time),
+                            RemoteModel.open(found.mtpFiles().getFirst(), web, time))) {
+                List<String> digests = TensorSummary.digests(origin.scan(1, ProgressListener.NONE));
+                GgufManifest manifest =
+                        origin.withSidecars(
+                                new ManifestBuilder(origin.model(), "random", "").build(digests));
+                for (Span span : spans(manifest, true)) {
+                    StoredFile stored =
+                            store.obtain(
+                                    manifest,
+                                    span,
+                                    true,
+                                    origin.addresses(),
+                                    FetchProgress.NONE,
+                                    new Cancellation());
+                    opened.add(stored);
+                    shards.add(new Shard(span, stored.path()));
+                }
+            }
+        }
+        return shards;
+    }
+
     /** The stages of a model, in one or two shards. */
     private final class Chain {
         final List<LlamaStage> stages = new ArrayList<>();
         final BatchInput rows;
 
-        Chain(Path model, boolean split, boolean mtp) throws Exception {
-            try (GgufFile file = GgufFile.open(model)) {
-                GgufManifest manifest =
-                        ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
-                int blocks = manifest.blockCount();
-                int cut = manifest.splitPoints().starts().getLast();
-                for (Span span :
-                        split
-                                ? List.of(new Span(0, cut), new Span(cut, blocks))
-                                : List.of(new Span(0, blocks))) {
-                    Path path = folder.resolve(opened.size() + ".gguf");
-                    ShardAssembler.assemble(
-                            ShardPlan.of(manifest, span, file.metadata(), mtp),
-                            TensorSource.of(file),
-                            path,
-                            ProgressListener.NONE);
-                    LlamaModel shard =
-                            LlamaModel.load(
-                                    TestModels.preferred(), path, WeightPlacement.CPU, true);
-                    opened.add(shard);
-                    stages.add(
-                            shard.openStage(
-                                    span, blocks, TestModels.options(KV_CELLS, 3, MAX_ROWS)));
-                    opened.add(tail());
-                }
+        Chain(List<Shard> shards) throws StageException {
+            int blocks = shards.getLast().span().end();
+            for (Shard shard : shards) {
+                LlamaModel model =
+                        LlamaModel.load(
+                                TestModels.preferred(), shard.file(), WeightPlacement.CPU, true);
+                opened.add(model);
+                stages.add(
+                        model.openStage(
+                                shard.span(), blocks, TestModels.options(KV_CELLS, 3, MAX_ROWS)));
+                opened.add(tail());
             }
             rows = new BatchInput(Arena.ofAuto(), MAX_ROWS, tail().shape().width());
         }

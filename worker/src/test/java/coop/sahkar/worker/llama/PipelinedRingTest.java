@@ -118,7 +118,15 @@ class PipelinedRingTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"QWEN35, 0", "QWEN35, 0.5", "GLM4MOE, 0", "GLM4MOE, 0.5"})
+    @CsvSource({
+        "QWEN35, 0",
+        "QWEN35, 0.5",
+        "GLM4MOE, 0",
+        "GLM4MOE, 0.5",
+        "QWEN4EXP, 0",
+        "QWEN4EXP, 0.5",
+        "GLM5_NEXT, 0"
+    })
     void multiTokenPredictionChangesNoToken(Architecture architecture, float temperature)
             throws Exception {
         Assumptions.assumeTrue(TestModels.preferred().hasMtp(), "needs llama.cpp v0.9 or later");
@@ -146,7 +154,7 @@ class PipelinedRingTest {
     private Path writePredictableModel(Architecture architecture) throws IOException {
         RandomModel shape =
                 RandomModel.small(architecture, TensorType.F32, 1)
-                        .withBlocks(Math.max(4, 2 * architecture.grain()));
+                        .withBlocks(architecture == Architecture.GLM4MOE ? 4 : 8);
         Path random = folder.resolve("random.gguf");
         shape.write(random, ProgressListener.NONE);
         int width = shape.width();
@@ -180,7 +188,7 @@ class PipelinedRingTest {
     private void load(Path model, boolean mtp) throws Exception {
         try (GgufFile file = GgufFile.open(model)) {
             GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
-            int cut = manifest.granularity();
+            int cut = manifest.splitPoints().starts().get(1);
             for (Span span : List.of(new Span(0, cut), new Span(cut, manifest.blockCount()))) {
                 Path path = folder.resolve(opened.size() + ".gguf");
                 ShardAssembler.assemble(

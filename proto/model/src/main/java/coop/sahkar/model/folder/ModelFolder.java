@@ -2,6 +2,7 @@ package coop.sahkar.model.folder;
 
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufFileName;
+import coop.sahkar.model.gguf.MtpFile;
 import coop.sahkar.model.gguf.PartName;
 import coop.sahkar.model.gguf.Sidecars;
 import java.io.File;
@@ -193,7 +194,7 @@ public record ModelFolder(List<Path> models, List<Path> sidecars, List<Path> unf
 
     private static boolean hasSidecarHeader(Path path) {
         try (GgufFile file = GgufFile.open(OllamaStore.weights(path))) {
-            return Sidecars.isSidecar(file.metadata());
+            return Sidecars.isSidecar(file.metadata()) || MtpFile.isBlockOnly(file.model());
         } catch (IOException e) {
             // A damaged model stays a candidate, so that another is not chosen in its place.
             return false;

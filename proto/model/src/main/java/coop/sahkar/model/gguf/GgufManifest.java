@@ -5,6 +5,7 @@ import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * Describes a published model without its weights and tokenizer: identity, metadata, and each
@@ -86,6 +87,24 @@ public record GgufManifest(
         return Projector.read(metadata);
     }
 
+    /** The separate file with the model's MTP block; empty if it was published without one. */
+    public Optional<MtpFile> mtpFile() {
+        return MtpFile.read(this);
+    }
+
+    /** The model's tensors, followed by those of its {@link #mtpFile}. */
+    public List<TensorEntry> allTensors() {
+        return Stream.concat(
+                        tensors.stream(),
+                        mtpFile().stream().flatMap(file -> file.tensors().stream()))
+                .toList();
+    }
+
+    /** The size of the files that hold {@link #allTensors}. */
+    public long tensorFileBytes() {
+        return fileBytes + mtpFile().map(MtpFile::bytes).orElse(0L);
+    }
+
     /** Whether the shard of {@code span} is a head that can take the rows of an image. */
     public boolean takesImages(Span span) {
         return span.isHead()
@@ -95,9 +114,9 @@ public record GgufManifest(
                         .isPresent();
     }
 
-    /** The size of the published files and the projector together. */
+    /** The size of the published files, the MTP file and the projector together. */
     public long totalBytes() {
-        return fileBytes + projector().map(Projector::bytes).orElse(0L);
+        return tensorFileBytes() + projector().map(Projector::bytes).orElse(0L);
     }
 
     /** The size of each published file, in order; most models have one file. */

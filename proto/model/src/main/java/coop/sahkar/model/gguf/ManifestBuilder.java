@@ -6,6 +6,7 @@ import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.function.Consumer;
 
 /** Builds a model's manifest. */
 public final class ManifestBuilder {
@@ -63,6 +64,11 @@ public final class ManifestBuilder {
      * @throws GgufException if the pool cannot serve the model
      */
     public GgufManifest build(List<String> digests) throws GgufException {
+        if (MtpFile.isBlockOnly(model)) {
+            throw new GgufException(
+                    "%s cannot be served: it has only the multi-token prediction block of a model; use 'sahkar publish MODEL --mtp FILE'"
+                            .formatted(model.displayName()));
+        }
         ModelShape shape =
                 ModelShape.of(
                         model.metadata(),
@@ -70,15 +76,7 @@ public final class ManifestBuilder {
                         model.displayName());
         List<TensorEntry> tensors = new ArrayList<>();
         for (int i = 0; i < digests.size(); i++) {
-            GgufTensor tensor = model.tensors().get(i);
-            tensors.add(
-                    new TensorEntry(
-                            tensor.name(),
-                            tensor.type(),
-                            tensor.shape(),
-                            tensor.offset(),
-                            tensor.bytes(),
-                            digests.get(i)));
+            tensors.add(TensorEntry.of(model.tensors().get(i), digests.get(i)));
         }
         Metadata metadata = metadata();
         KeyValueSection keyValues = keyValues();
@@ -110,8 +108,28 @@ public final class ManifestBuilder {
      */
     public static GgufManifest addProjector(GgufManifest model, Projector projector)
             throws GgufException {
+        return addKeys(model, projector::write);
+    }
+
+    /**
+     * Returns the version of a model that has this MTP file, and therefore another id.
+     *
+     * @throws GgufException if the file's description is invalid
+     */
+    public static GgufManifest addMtpFile(GgufManifest model, MtpFile file) throws GgufException {
+        GgufManifest manifest = addKeys(model, file::write);
+        if (manifest.mtpFile().isEmpty()) {
+            throw new GgufException(
+                    "the MTP file of %s has an invalid tensor or path; use 'sahkar publish --no-mtp'"
+                            .formatted(model.name()));
+        }
+        return manifest;
+    }
+
+    private static GgufManifest addKeys(GgufManifest model, Consumer<MetadataBuilder> keys)
+            throws GgufException {
         MetadataBuilder builder = new MetadataBuilder().copy(model.metadata(), _ -> true);
-        projector.write(builder);
+        keys.accept(builder);
         Metadata metadata = builder.build();
         GgufManifest manifest =
                 new GgufManifest(

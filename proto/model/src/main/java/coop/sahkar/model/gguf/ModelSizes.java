@@ -31,7 +31,7 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
      */
     public static ModelSizes of(GgufManifest manifest) throws GgufException {
         Map<String, Long> bytes = new LinkedHashMap<>();
-        manifest.tensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
+        manifest.allTensors().forEach(tensor -> bytes.put(tensor.name(), tensor.bytes()));
         ModelSizes sizes =
                 of(
                         manifest.metadata(),
@@ -40,16 +40,6 @@ public record ModelSizes(ModelFootprint footprint, Cuts splitPoints) {
                         manifest.vocabulary(),
                         manifest.keyValues().bytes());
         return sizes.plus(manifest.projector(), manifest.metadata());
-    }
-
-    /**
-     * Computes the sizes of a model that is published with this projector, if any.
-     *
-     * @throws GgufException if the pool could not serve the model
-     */
-    public static ModelSizes of(GgufModel model, Optional<Projector> projector)
-            throws GgufException {
-        return of(model).plus(projector, model.metadata());
     }
 
     /**

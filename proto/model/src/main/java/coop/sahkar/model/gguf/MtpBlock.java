@@ -2,6 +2,7 @@ package coop.sahkar.model.gguf;
 
 import coop.sahkar.proto.memory.MtpProfile;
 import java.util.Collection;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalInt;
@@ -13,8 +14,25 @@ import java.util.stream.Collectors;
  * drafts. Of several such layers, only the first is used.
  */
 final class MtpBlock {
+    static final String PROJECTION = "nextn.eh_proj.weight";
+
+    /** Each was compared with llama.cpp's own MTP driver. */
+    private static final Set<Architecture> SUPPORTED =
+            EnumSet.of(
+                    Architecture.QWEN35,
+                    Architecture.QWEN35MOE,
+                    Architecture.QWEN3NEXT,
+                    Architecture.QWEN4EXP,
+                    Architecture.GLM4MOE,
+                    Architecture.GLM_DSA,
+                    Architecture.GLM5_NEXT,
+                    Architecture.DEEPSEEK2,
+                    Architecture.DEEPSEEK32,
+                    Architecture.STEP35,
+                    Architecture.MIMO2);
+
     private static final List<String> INPUT_TENSORS =
-            List.of("nextn.eh_proj.weight", "nextn.enorm.weight", "nextn.hnorm.weight");
+            List.of(PROJECTION, "nextn.enorm.weight", "nextn.hnorm.weight");
 
     private final Hyperparameters keys;
     private final int index;
@@ -44,7 +62,11 @@ final class MtpBlock {
         return new MtpBlock(
                 new Hyperparameters(architecture, manifest.metadata()),
                 manifest.blockCount(),
-                manifest.tensors().stream().map(TensorEntry::name).toList());
+                manifest.allTensors().stream().map(TensorEntry::name).toList());
+    }
+
+    static boolean isSupported(Architecture architecture) {
+        return SUPPORTED.contains(architecture);
     }
 
     private boolean contains(String tensor) {
@@ -53,30 +75,33 @@ final class MtpBlock {
 
     /** True if the file has the block, in a form that llama.cpp computes. */
     boolean isUsable() {
-        return tensors.containsAll(INPUT_TENSORS)
-                && keys.architecture().blockTensors().stream()
+        // The block of glm5-next has no hyper-connections, unlike its layers.
+        Architecture layout =
+                keys.architecture() == Architecture.GLM5_NEXT
+                        ? Architecture.GLM_DSA
+                        : keys.architecture();
+        return isSupported(keys.architecture())
+                && tensors.containsAll(INPUT_TENSORS)
+                && layout.blockTensors().stream()
                         .allMatch(alternatives -> alternatives.stream().anyMatch(tensors::contains))
                 && isSupportedVariant();
     }
 
-    /**
-     * Each of these architectures was compared with llama.cpp's own MTP driver. llama.cpp aborts
-     * the process for a block that does not meet the conditions.
-     */
+    /** llama.cpp aborts the process for a block that does not meet these conditions. */
     private boolean isSupportedVariant() {
         boolean experts = has("ffn_gate_inp");
         boolean mla = keys.has("attention.key_length_mla") && has("attn_q_b") && has("attn_k_b");
         return switch (keys.architecture()) {
-            case QWEN35, STEP35 -> true;
             case QWEN35MOE, QWEN3NEXT, GLM4MOE -> experts;
-            case DEEPSEEK32, GLM_DSA -> experts && mla;
+            case QWEN4EXP -> experts && has("nextn.hc_head_norm") && has("indexer.q_proj");
+            case DEEPSEEK32, GLM_DSA, GLM5_NEXT -> experts && mla;
             case DEEPSEEK2 ->
                     experts
                             && mla
                             && has("ffn_down_shexp")
                             && !keys.has("attention.temperature_scale");
             case MIMO2 -> has("attn_qkv") && has("ffn_gate") && has("ffn_up") && has("ffn_down");
-            default -> false;
+            default -> true;
         };
     }
 
@@ -100,8 +125,9 @@ final class MtpBlock {
                         .filter(tensor -> contains(tensor.getKey()))
                         .mapToLong(Map.Entry::getValue)
                         .sum();
+        int streams = keys.architecture() == Architecture.QWEN4EXP ? keys.residualStreams() : 1;
         return isUsable()
-                ? new MtpProfile(bytes, needsEmbedding(), kvBytesPerPosition)
+                ? new MtpProfile(bytes, needsEmbedding(), kvBytesPerPosition, streams)
                 : MtpProfile.NONE;
     }
 }

@@ -174,7 +174,10 @@ public record Projector(
                 && bufferBytes >= 0
                 && bufferBytes <= ProjectorProfile.MAX_BYTES
                 && ModelDigest.isHex(sha256)
-                && path.length() <= Limits.MAX_ENDPOINT
-                && RELATIVE_URL.matcher(path).matches();
+                && isRelativeUrl(path);
+    }
+
+    static boolean isRelativeUrl(String path) {
+        return path.length() <= Limits.MAX_ENDPOINT && RELATIVE_URL.matcher(path).matches();
     }
 }

@@ -72,10 +72,15 @@ public final class ShardPlan {
         }
         boolean withMtp = mtp && canHaveMtp(manifest, span);
         List<ShardTensor> tensors = new TensorSelector(manifest, span, withMtp).select();
+        Metadata source =
+                manifest.mtpFile()
+                        .filter(_ -> withMtp)
+                        .map(file -> file.extend(keyValues))
+                        .orElse(keyValues);
         return new ShardPlan(
                 manifest.id(),
                 span,
-                ShardMetadata.of(manifest, span, keyValues, withMtp, tensors),
+                ShardMetadata.of(manifest, span, source, withMtp, tensors),
                 tensors);
     }
 
@@ -162,7 +167,7 @@ public final class ShardPlan {
 
         List<ShardTensor> select() {
             addEmbeddingAndOutput();
-            for (TensorEntry tensor : manifest.tensors()) {
+            for (TensorEntry tensor : manifest.allTensors()) {
                 OptionalInt block = TensorNames.block(tensor.name());
                 if (block.isEmpty() && includes(tensor.name())) {
                     selected.add(new ShardTensor.Copy(tensor, tensor.name()));

@@ -29,6 +29,8 @@ public final class Sidecars {
             Pattern.compile(
                     "(?i)(?<![a-z])(mtp|eagle|dflash|dspark|medusa|draft|assistant|imatrix|projector|vision|lora|adapter)(?![a-z])");
 
+    private static final Pattern MTP = Pattern.compile("(?i)(?<![a-z])mtp(?![a-z])");
+
     private static final Pattern DIGITS = Pattern.compile("\\d{1,2}");
 
     /** Parameter counts estimated from a size and a label are off by up to a factor of two. */
@@ -83,6 +85,51 @@ public final class Sidecars {
                 .toList();
     }
 
+    /**
+     * Returns the files that may hold a model's MTP block, the best first: the one that is named
+     * after it, then the one with its quantization or the nearest. They are in the model's folder
+     * or above it, or in a folder there that is named after a quantization or MTP.
+     *
+     * @param paths relative to the same root as {@code model}, with forward slashes
+     */
+    public static List<String> mtpFiles(String model, Collection<String> paths) {
+        String label = GgufFileName.quantization(model);
+        return paths.stream()
+                .filter(path ->
+                        GgufFileName.isGguf(path) && !isProjector(path) && !path.equals(model))
+                .filter(path -> MTP.matcher(path.substring(home(path).length())).find())
+                .filter(path -> PartName.of(path).map(part -> part.number() == 1).orElse(true))
+                .filter(path -> home(model).startsWith(home(path)))
+                .sorted(
+                        Comparator.comparing((String path) -> !isNamedAfter(path, model))
+                                .thenComparingInt(path -> -home(path).length())
+                                .thenComparing(path -> !isSidecar(path))
+                                .thenComparing(
+                                        path -> !GgufFileName.quantization(path).equals(label))
+                                .thenComparingInt(path -> Math.abs(bits(path) - bits(model)))
+                                .thenComparingInt(path -> -bits(path))
+                                .thenComparing(path -> path))
+                .toList();
+    }
+
+    /** A file's folder, or the one above if that only groups files of one model. */
+    private static String home(String path) {
+        String folder = folder(path);
+        String withoutSlash = folder.replaceFirst("/$", "");
+        return isGroupFolder(GgufFileName.lastSegment(withoutSlash))
+                ? folder(withoutSlash)
+                : folder;
+    }
+
+    /** True if a folder with this name has one quantization of a model, or its MTP files. */
+    public static boolean isGroupFolder(String name) {
+        return isMtpFolder(name) || !GgufFileName.quantization(name).isEmpty();
+    }
+
+    public static boolean isMtpFolder(String name) {
+        return name.equalsIgnoreCase("mtp");
+    }
+
     private static boolean isProjector(String path) {
         return GgufFileName.lastSegment(path).toLowerCase(Locale.ROOT).contains("mmproj");
     }
@@ -91,9 +138,9 @@ public final class Sidecars {
         return path.substring(0, path.lastIndexOf('/') + 1);
     }
 
-    /** True if the name of a projector's file contains the name of a model's file. */
-    public static boolean isNamedAfter(String projector, String model) {
-        return ("-" + GgufFileName.baseName(projector) + "-")
+    /** True if the name of a sidecar's file contains the name of a model's file. */
+    public static boolean isNamedAfter(String sidecar, String model) {
+        return ("-" + GgufFileName.baseName(sidecar) + "-")
                 .contains("-" + GgufFileName.baseName(model) + "-");
     }
 
@@ -148,8 +195,11 @@ public final class Sidecars {
     }
 
     private static double parameters(String path, long bytes) {
+        return (double) bytes * Byte.SIZE / Math.max(2, bits(path));
+    }
+
+    private static int bits(String path) {
         Matcher bits = DIGITS.matcher(GgufFileName.quantization(path));
-        int bitsPerWeight = bits.find() ? Integer.parseInt(bits.group()) : UNLABELLED_BITS;
-        return (double) bytes * Byte.SIZE / Math.max(2, bitsPerWeight);
+        return bits.find() ? Integer.parseInt(bits.group()) : UNLABELLED_BITS;
     }
 }

@@ -17,4 +17,14 @@ public record TensorEntry(
     public TensorEntry {
         shape = List.copyOf(shape);
     }
+
+    static TensorEntry of(GgufTensor tensor, String sha256) {
+        return new TensorEntry(
+                tensor.name(),
+                tensor.type(),
+                tensor.shape(),
+                tensor.offset(),
+                tensor.bytes(),
+                sha256);
+    }
 }

@@ -77,13 +77,21 @@ public final class HubClient {
         List<HubModel> projectors =
                 Sidecars.projectors(files.getFirst().path(), byPath.keySet()).stream()
                         .map(byPath::get)
-                        .map(file -> model(name, info, List.of(file), List.of()))
+                        .map(file -> model(name, info, List.of(file), List.of(), List.of()))
                         .toList();
-        return model(name, info, files, projectors);
+        List<HubModel> mtpFiles =
+                choices.mtpFiles(files.getFirst().path()).stream()
+                        .map(parts -> model(name, info, parts, List.of(), List.of()))
+                        .toList();
+        return model(name, info, files, projectors, mtpFiles);
     }
 
     private HubModel model(
-            HubName name, JsonNode info, List<HubFile> files, List<HubModel> projectors) {
+            HubName name,
+            JsonNode info,
+            List<HubFile> files,
+            List<HubModel> projectors,
+            List<HubModel> mtpFiles) {
         String commit = info.path("sha").asString(name.revision());
         String repository = info.path("id").asString(name.repository());
         List<URI> urls = new ArrayList<>();
@@ -96,7 +104,8 @@ public final class HubClient {
         }
         String gated = info.path("gated").asString("false");
         boolean restricted = !gated.equals("false") || info.path("private").asBoolean(false);
-        return new HubModel(repository, licence(info), restricted, files, urls, projectors);
+        return new HubModel(
+                repository, licence(info), restricted, files, urls, projectors, mtpFiles);
     }
 
     private static List<HubFile> files(JsonNode info) {

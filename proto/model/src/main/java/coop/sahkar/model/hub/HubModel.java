@@ -12,6 +12,7 @@ import java.util.List;
  * @param files in order; most models have one
  * @param urls download URLs of the files, pinned to the commit
  * @param projectors the repository's projectors that may belong to the model, the most likely first
+ * @param mtpFiles the same for files with its multi-token prediction block
  */
 public record HubModel(
         String repository,
@@ -19,11 +20,13 @@ public record HubModel(
         boolean restricted,
         List<HubFile> files,
         List<URI> urls,
-        List<HubModel> projectors) {
+        List<HubModel> projectors,
+        List<HubModel> mtpFiles) {
     public HubModel {
         files = List.copyOf(files);
         urls = List.copyOf(urls);
         projectors = List.copyOf(projectors);
+        mtpFiles = List.copyOf(mtpFiles);
     }
 
     /** The total size of all files. */

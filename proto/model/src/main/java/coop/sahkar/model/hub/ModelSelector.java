@@ -4,6 +4,7 @@ import coop.sahkar.model.gguf.GgufFileName;
 import coop.sahkar.model.gguf.PartName;
 import coop.sahkar.model.gguf.Sidecars;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -108,6 +109,22 @@ final class ModelSelector {
                             .formatted(name.repository(), paths(matches)));
         }
         return withAllParts(matches.getFirst());
+    }
+
+    /** Returns the parts of each sidecar that may hold a model's MTP block, the best first. */
+    List<List<HubFile>> mtpFiles(String model) {
+        Map<String, List<HubFile>> complete = new TreeMap<>();
+        for (Candidate sidecar : sidecars) {
+            List<HubFile> parts =
+                    sidecar.files().stream()
+                            .filter(file -> file.bytes() > 0)
+                            .sorted(Comparator.comparing(HubFile::path))
+                            .toList();
+            if (parts.size() == PartName.of(sidecar.path()).map(PartName::count).orElse(1)) {
+                complete.put(parts.getFirst().path(), parts);
+            }
+        }
+        return Sidecars.mtpFiles(model, complete.keySet()).stream().map(complete::get).toList();
     }
 
     private List<Candidate> matchPath() throws HubException {

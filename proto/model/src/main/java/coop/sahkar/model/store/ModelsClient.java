@@ -91,18 +91,22 @@ public final class ModelsClient {
                 .toList();
     }
 
+    /** Fetches a manifest as it was published, without validating it. */
+    public Manifest encodedManifest(String modelId) throws StoreException, InterruptedException {
+        GetManifestRequest request = GetManifestRequest.newBuilder().setModelId(modelId).build();
+        return callWithRetry(
+                "there is no manifest of " + modelId,
+                CALL_TIMEOUT_MILLIS + Limits.MAX_MANIFEST_BYTES / MIN_BYTES_PER_MILLI,
+                stub -> stub.getManifest(request));
+    }
+
     /**
      * Fetches and validates a manifest.
      *
      * @throws StoreException if no coordinator has it or it is invalid
      */
     public GgufManifest manifest(String modelId) throws StoreException, InterruptedException {
-        GetManifestRequest request = GetManifestRequest.newBuilder().setModelId(modelId).build();
-        Manifest wire =
-                callWithRetry(
-                        "there is no manifest of " + modelId,
-                        CALL_TIMEOUT_MILLIS + Limits.MAX_MANIFEST_BYTES / MIN_BYTES_PER_MILLI,
-                        stub -> stub.getManifest(request));
+        Manifest wire = encodedManifest(modelId);
         try {
             GgufManifest manifest = ManifestCodec.decode(wire);
             if (!manifest.id().equals(modelId)) {

@@ -13,6 +13,7 @@ import coop.sahkar.model.store.disk.ShardLayout;
 import coop.sahkar.model.store.disk.StoredFile;
 import coop.sahkar.model.store.disk.StoredKey;
 import coop.sahkar.model.store.disk.TensorStore;
+import coop.sahkar.model.store.fetch.InMemoryTarget;
 import coop.sahkar.model.store.fetch.LocalSource;
 import coop.sahkar.model.store.fetch.PieceFetcher;
 import coop.sahkar.model.store.fetch.Sources;
@@ -31,11 +32,19 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.LongConsumer;
 import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Downloads shards of published models to local disk. Thread-safe. */
 public final class ShardStore {
+    private static final Logger LOG = LoggerFactory.getLogger(ShardStore.class);
+
+    /** Enough for the weights of a norm. */
+    private static final int MAX_PROBE_BYTES = 256 << 10;
+
     private final Time time;
     private final TensorStore store;
     private final FetchPolicy policy;
@@ -98,16 +107,58 @@ public final class ShardStore {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
-        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
+        try (PieceFetcher fetcher = fetcher(manifest, sources)) {
             Metadata keyValues = keyValuesFor(manifest, span, fetcher, cancellation);
+            boolean canHaveMtp = ShardPlan.canHaveMtp(manifest, span);
+            boolean withMtp = mtp && canHaveMtp && isMtpAvailable(manifest, sources, cancellation);
             List<ShardLayout> layouts = new ArrayList<>();
-            layouts.add(layout(ShardPlan.of(manifest, span, keyValues, mtp)));
-            if (ShardPlan.canHaveMtp(manifest, span)) {
-                layouts.add(layout(ShardPlan.of(manifest, span, keyValues, !mtp)));
+            layouts.add(layout(ShardPlan.of(manifest, span, keyValues, withMtp)));
+            if (canHaveMtp) {
+                layouts.add(layout(ShardPlan.of(manifest, span, keyValues, !withMtp)));
             }
             StoredKey key = StoredKey.shard(manifest.id(), span);
             return store.obtainAny(key, layouts, fetcher, progress, cancellation);
         } catch (GgufException e) {
+            throw new StoreException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /**
+     * False if the sources have the model but not its MTP file, as a web server or the copy of an
+     * older coordinator may.
+     *
+     * @throws StoreException if they have neither, so that an outage costs no tail its block
+     */
+    private boolean isMtpAvailable(
+            GgufManifest manifest, List<String> sources, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        if (manifest.mtpFile().isEmpty()) {
+            return true;
+        }
+        try {
+            probe(manifest, manifest.blockCount(), sources, cancellation);
+            return true;
+        } catch (StoreException e) {
+            probe(manifest, manifest.blockCount() - 1, sources, cancellation);
+            LOG.warn("Multi-token prediction is off: {}", e.getMessage());
+            return false;
+        }
+    }
+
+    /** Fetches one small tensor of a layer. */
+    private void probe(
+            GgufManifest manifest, int layer, List<String> sources, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        Optional<TensorEntry> small =
+                manifest.allTensors().stream()
+                        .filter(tensor -> tensor.name().startsWith("blk." + layer + "."))
+                        .filter(tensor -> tensor.bytes() <= MAX_PROBE_BYTES)
+                        .findFirst();
+        try (PieceFetcher fetcher = fetcher(manifest, sources)) {
+            if (small.isPresent()) {
+                fetcher.fetch(new InMemoryTarget(piece(small.get())), cancellation);
+            }
+        } catch (IOException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
     }
@@ -118,7 +169,7 @@ public final class ShardStore {
     public StoredFile obtainForCheck(
             GgufManifest manifest, Span span, List<String> sources, Cancellation cancellation)
             throws StoreException, InterruptedException {
-        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
+        try (PieceFetcher fetcher = fetcher(manifest, sources)) {
             Metadata keyValues = keyValuesFor(manifest, span, fetcher, cancellation);
             return store.obtain(
                     StoredKey.forCheck(manifest.id(), span),
@@ -145,7 +196,7 @@ public final class ShardStore {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
-        try (PieceFetcher fetcher = fetcher(manifest, sources, manifest.partBytes())) {
+        try (PieceFetcher fetcher = fetcher(manifest, sources)) {
             Metadata keyValues = keyValuesFor(manifest, span, fetcher, cancellation);
             ShardLayout layout = layout(ShardPlan.of(manifest, span, keyValues, mtp));
             store.downloadProvisional(
@@ -174,7 +225,10 @@ public final class ShardStore {
                 sources.stream()
                         .flatMap(source -> Sources.sibling(source, projector.path()).stream())
                         .toList();
-        try (PieceFetcher fetcher = fetcher(manifest, addresses, List.of(piece.bytes()))) {
+        try (PieceFetcher fetcher =
+                fetcherOf(
+                        manifest,
+                        Sources.open(addresses, List.of(piece.bytes()), policy, transport, time))) {
             return store.obtain(
                     StoredKey.projector(manifest.id()),
                     layout(piece),
@@ -184,11 +238,14 @@ public final class ShardStore {
         }
     }
 
-    private PieceFetcher fetcher(
-            GgufManifest manifest, List<String> sources, List<Long> partBytes) {
+    private PieceFetcher fetcher(GgufManifest manifest, List<String> sources) {
+        return fetcherOf(manifest, Sources.open(sources, manifest, policy, transport, time));
+    }
+
+    private PieceFetcher fetcherOf(GgufManifest manifest, List<Source> sources) {
         List<Source> all = new ArrayList<>();
         all.add(new LocalSource(store));
-        for (Source source : Sources.open(sources, partBytes, policy, transport, time)) {
+        for (Source source : sources) {
             all.add(
                     source instanceof WorkerSource
                             ? source
@@ -236,17 +293,17 @@ public final class ShardStore {
                         .map(found ->
                                 new Piece(
                                         Piece.PROJECTOR,
-                                        manifest.fileBytes(),
+                                        manifest.tensorFileBytes(),
                                         found.bytes(),
                                         found.sha256()));
         return Stream.concat(pieces(manifest).stream(), projector).toList();
     }
 
-    /** Returns the pieces of a model's own files. */
+    /** Returns the pieces of a model's own files and of its MTP file. */
     public static List<Piece> pieces(GgufManifest manifest) {
         return Stream.concat(
                         Stream.of(keyValues(manifest)),
-                        manifest.tensors().stream().map(ShardStore::piece))
+                        manifest.allTensors().stream().map(ShardStore::piece))
                 .toList();
     }
 

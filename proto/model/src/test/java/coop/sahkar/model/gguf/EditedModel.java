@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /** A copy of a small model in memory, to be changed and written to another file. */
 public final class EditedModel {
@@ -25,7 +26,7 @@ public final class EditedModel {
 
     private final Map<String, GgufLayout.TensorSpec> slots = new LinkedHashMap<>();
     private final Map<String, byte[]> data = new LinkedHashMap<>();
-    private final MetadataBuilder metadata = new MetadataBuilder();
+    private MetadataBuilder metadata = new MetadataBuilder();
 
     public EditedModel(Path source) throws IOException {
         try (GgufFile file = GgufFile.open(source)) {
@@ -85,6 +86,11 @@ public final class EditedModel {
 
     public EditedModel keys(Consumer<MetadataBuilder> change) {
         change.accept(metadata);
+        return this;
+    }
+
+    public EditedModel removeKeys(Predicate<String> filter) {
+        metadata = new MetadataBuilder().copy(metadata.build(), filter.negate());
         return this;
     }
 

@@ -55,7 +55,7 @@ class MtpBlockTest {
 
         assertThat(hasMtp(deepseek)).isTrue();
         assertThat(hasMtp(deepseek.withBlocks(27))).as("without query compression").isFalse();
-        assertThat(hasMtp(RandomModel.small(Architecture.GLM5_NEXT, TensorType.Q4_0, 1))).isFalse();
+        assertThat(hasMtp(RandomModel.small(Architecture.GLM5_NEXT, TensorType.Q4_0, 1))).isTrue();
     }
 
     private boolean hasMtp(RandomModel model) throws Exception {

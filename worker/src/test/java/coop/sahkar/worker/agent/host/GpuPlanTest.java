@@ -57,7 +57,7 @@ class GpuPlanTest {
 
     @Test
     void anMtpBlockIsOneMoreLayerEvenIfItIsSkipped() {
-        MtpProfile block = new MtpProfile(450 * MB, true, 2048);
+        MtpProfile block = new MtpProfile(450 * MB, true, 2048, 1);
         ModelFootprint model =
                 new ModelFootprint(
                         MODEL.blockBytes(),

@@ -35,9 +35,7 @@ public final class MemoryEstimate {
                                     name.isEmpty() ? origin.defaultName() : name,
                                     "")
                             .buildWithoutDigests();
-            return origin.projector().isPresent()
-                    ? ManifestBuilder.addProjector(manifest, origin.projector().get())
-                    : manifest;
+            return origin.withSidecars(manifest);
         } catch (GgufException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }

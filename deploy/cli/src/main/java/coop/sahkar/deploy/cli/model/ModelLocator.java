@@ -48,7 +48,8 @@ public final class ModelLocator {
     private ModelLocator() {}
 
     /**
-     * Opens the model, with its projector if it has one, and prints a description of it.
+     * Opens the model, with its projector and MTP file if it has them, and prints a description of
+     * it.
      *
      * @param reference a path, or a name such as {@code hf.co/USER/REPO:Q4_K_M}
      * @param note receives the description
@@ -71,20 +72,73 @@ public final class ModelLocator {
             Map<String, String> environment,
             Consumer<String> note)
             throws InterruptedException {
-        return open(reference, file, true, environment, note);
+        return withSidecars(
+                locate(reference, file, environment, note), Map.of(), environment, note);
     }
 
-    /** Opens exactly the named GGUF file, and does not look for a projector. */
-    static ModelOrigin openAlone(
-            String reference, Map<String, String> environment, Consumer<String> note)
+    /** Opens the model with the files that the options name, and searches for the other kinds. */
+    static ModelOrigin open(
+            String reference,
+            SidecarOptions options,
+            Map<String, String> environment,
+            Consumer<String> note)
             throws InterruptedException {
-        return open(reference, findLocalFile(reference, environment), false, environment, note);
+        Map<SidecarKind, Optional<String>> choices = options.choices();
+        Located model = locate(reference, findLocalFile(reference, environment), environment, note);
+        return withSidecars(model, choices, environment, note);
     }
 
-    private static ModelOrigin open(
+    /** An opened model, and where to search for the files that belong to it. */
+    private record Located(ModelOrigin origin, SidecarLocator sidecars) {}
+
+    private static ModelOrigin withSidecars(
+            Located located,
+            Map<SidecarKind, Optional<String>> choices,
+            Map<String, String> environment,
+            Consumer<String> note)
+            throws InterruptedException {
+        ModelOrigin model = located.origin();
+        try {
+            for (SidecarKind kind : SidecarKind.values()) {
+                Optional<String> named = choices.getOrDefault(kind, Optional.empty());
+                if (named.isPresent()) {
+                    model = pair(kind, model, named.get(), environment, note);
+                } else if (choices.containsKey(kind)) {
+                    kind.describeAbsence(model.model(), Optional.empty()).ifPresent(note);
+                } else {
+                    model = located.sidecars().add(kind, model, note);
+                }
+            }
+            return model;
+        } catch (CommandFailure | InterruptedException e) {
+            model.close();
+            throw e;
+        }
+    }
+
+    private static ModelOrigin pair(
+            SidecarKind kind,
+            ModelOrigin model,
+            String reference,
+            Map<String, String> environment,
+            Consumer<String> note)
+            throws InterruptedException {
+        ModelOrigin file =
+                locate(reference, findLocalFile(reference, environment), environment, _ -> {})
+                        .origin();
+        try {
+            ModelOrigin paired = kind.pair(model, file);
+            note.accept(kind.describe(file));
+            return paired;
+        } catch (StoreException | IOException e) {
+            file.close();
+            throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
+        }
+    }
+
+    private static Located locate(
             String reference,
             Optional<Path> file,
-            boolean findProjector,
             Map<String, String> environment,
             Consumer<String> note)
             throws InterruptedException {
@@ -101,14 +155,14 @@ public final class ModelLocator {
                                         model.metadata()
                                                 .text("general.license")
                                                 .orElse("unspecified")));
-                return findProjector ? ProjectorLocator.besideFile(local, file.get(), note) : local;
+                return new Located(local, SidecarLocator.besideFile(file.get()));
             }
             HubEndpoint hub = HubEndpoint.of(environment);
             Optional<HubName> name = HubName.of(reference, String.valueOf(hub.address().getHost()));
             if (name.isEmpty() || looksLikeFile(reference)) {
                 throw new CommandFailure(ExitCode.USAGE, notFoundMessage(reference, environment));
             }
-            return openFromHub(name.get(), findProjector, environment, note);
+            return openFromHub(name.get(), environment, note);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
         } catch (IOException | StoreException e) {
@@ -244,11 +298,8 @@ public final class ModelLocator {
     }
 
     @SuppressWarnings("MustBeClosedChecker") // Closed by the model, or in the finally block.
-    private static ModelOrigin openFromHub(
-            HubName name,
-            boolean findProjector,
-            Map<String, String> environment,
-            Consumer<String> note)
+    private static Located openFromHub(
+            HubName name, Map<String, String> environment, Consumer<String> note)
             throws IOException, StoreException, InterruptedException {
         HubConnection web = HubConnection.of(environment, CONNECT_TIMEOUT);
         boolean ownedByModel = false;
@@ -269,13 +320,10 @@ public final class ModelLocator {
             RemoteModel model = RemoteModel.open(found, web);
             ownedByModel = true;
             note.accept(describe(model.model()));
-            return findProjector
-                    ? ProjectorLocator.onHub(
-                            model,
-                            found,
-                            () -> HubConnection.of(environment, CONNECT_TIMEOUT),
-                            note)
-                    : model;
+            return new Located(
+                    model,
+                    SidecarLocator.onHub(
+                            found, () -> HubConnection.of(environment, CONNECT_TIMEOUT)));
         } finally {
             if (!ownedByModel) {
                 web.close();

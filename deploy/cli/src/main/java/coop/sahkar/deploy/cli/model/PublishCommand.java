@@ -19,7 +19,6 @@ import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.ModelOrigin;
-import coop.sahkar.model.store.publish.ModelWithProjector;
 import coop.sahkar.model.store.publish.OriginalFiles;
 import coop.sahkar.model.store.publish.Publication;
 import coop.sahkar.model.store.publish.PublishOptions;
@@ -59,6 +58,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar publish model-00001-of-00003.gguf --min-stages 3",
             "  sahkar publish base.gguf --chat-template chatml",
             "  sahkar publish model.gguf --mmproj mmproj-F16.gguf",
+            "  sahkar publish model.gguf --mtp mtp-model-Q8_0.gguf",
             "  sahkar publish corrected.gguf --name model --replace",
             "  sahkar publish model.gguf --url https://models.example/model.gguf",
             "",
@@ -111,17 +111,7 @@ public final class PublishCommand extends Subcommand {
                     "Use the model's own chat template, also if the published version overrides it.")
     private boolean withoutTemplate;
 
-    @Option(
-            names = "--mmproj",
-            paramLabel = "FILE",
-            description =
-                    "The multimodal projector with which the model reads images: a GGUF file, or hf.co/USER/REPO/FILE.gguf. Default: the one beside the model, if it matches.")
-    private @Nullable String projector;
-
-    @Option(
-            names = "--no-mmproj",
-            description = "Publish the model without a projector, for text only.")
-    private boolean withoutProjector;
+    @Mixin private SidecarOptions sidecars = new SidecarOptions();
 
     @Option(
             names = "--url",
@@ -173,12 +163,11 @@ public final class PublishCommand extends Subcommand {
         if (!name.isEmpty()
                 || template != null
                 || withoutTemplate
-                || projector != null
-                || withoutProjector
+                || !sidecars.choices().isEmpty()
                 || !urls.isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "A coordinator's copy is published as it was; leave out --name, --chat-template, --no-chat-template, --mmproj, --no-mmproj and --url.");
+                    "A coordinator's copy is published as it was; leave out --name, --chat-template, --no-chat-template, --mmproj, --no-mmproj, --mtp, --no-mtp and --url.");
         }
         GgufManifest manifest = copy.manifest();
         listen.defaultToAddressFacing(
@@ -197,7 +186,10 @@ public final class PublishCommand extends Subcommand {
     private void publishOrigin(Transport transport, boolean encrypted) throws InterruptedException {
         String chatTemplate = readTemplate();
         try (ResourceScope lifetime = new ResourceScope()) {
-            ModelOrigin origin = open(lifetime);
+            ModelOrigin origin =
+                    lifetime.add(
+                            ModelLocator.open(
+                                    modelReference, sidecars, System.getenv(), this::note));
             InferenceClient client = lifetime.add(pool.client());
             client.models(); // Fails fast if no coordinator is reachable.
             MemoryEstimate.report(origin, name, pool, this::note);
@@ -233,7 +225,9 @@ public final class PublishCommand extends Subcommand {
                 }
                 lifetime.add(this::warnIfInterrupted);
                 awaitDownloads(
-                        published.modelId(), serve, replace || origin.projector().isPresent());
+                        published.modelId(),
+                        serve,
+                        replace || origin.projector().isPresent() || origin.mtpFile().isPresent());
             }
             finish(published.modelId(), lifetime);
         }
@@ -247,27 +241,6 @@ public final class PublishCommand extends Subcommand {
         }
         out().println(modelId);
         out().flush();
-    }
-
-    private ModelOrigin open(ResourceScope lifetime) throws InterruptedException {
-        if (projector != null && withoutProjector) {
-            throw new CommandFailure(ExitCode.USAGE, "Use either --mmproj or --no-mmproj.");
-        }
-        if (projector == null && !withoutProjector) {
-            return lifetime.add(ModelLocator.open(modelReference, System.getenv(), this::note));
-        }
-        ModelOrigin model =
-                lifetime.add(ModelLocator.openAlone(modelReference, System.getenv(), this::note));
-        if (projector == null) {
-            return model;
-        }
-        try {
-            return ModelWithProjector.of(
-                    model,
-                    lifetime.add(ModelLocator.openAlone(projector, System.getenv(), _ -> {})));
-        } catch (StoreException | IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
-        }
     }
 
     /** Waits until the model is served and, if this process is its source, has another one. */
@@ -320,11 +293,12 @@ public final class PublishCommand extends Subcommand {
         }
     }
 
-    /** A web server that {@code --url} names has the projector only if it has a relative URL. */
+    /** A web server that {@code --url} names has only the sidecars that have a relative URL. */
     private boolean needsServing(ModelOrigin origin) {
         return urls.isEmpty()
                 ? origin.requiresServing()
-                : origin.projector().filter(found -> found.path().isEmpty()).isPresent();
+                : origin.projector().filter(found -> found.path().isEmpty()).isPresent()
+                        || origin.mtpFile().filter(found -> found.path().isEmpty()).isPresent();
     }
 
     /** Explains why the model cannot be used for chat; empty if it can. */
@@ -355,7 +329,7 @@ public final class PublishCommand extends Subcommand {
         return PublishOptions.local(coordinators(), Time.system())
                 .withName(name)
                 .withReplace(replace)
-                .withDropped(withoutTemplate, withoutProjector)
+                .withDropped(withoutTemplate, sidecars.omitsProjector())
                 .withChatTemplate(chatTemplate)
                 .withMinStages(minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)
                 .withSources(urls, serve)

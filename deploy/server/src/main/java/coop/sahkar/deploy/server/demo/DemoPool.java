@@ -13,6 +13,8 @@ import coop.sahkar.deploy.cli.connect.OperatorStubs;
 import coop.sahkar.deploy.server.network.LatencyProxy;
 import coop.sahkar.deploy.server.network.NamespaceNetwork;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.model.gguf.GgufManifest;
+import coop.sahkar.model.gguf.ManifestBuilder;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.store.piece.StoreException;
@@ -244,12 +246,11 @@ public final class DemoPool implements AutoCloseable {
             Consumer<String> step)
             throws InterruptedException {
         try {
-            long bytes = model.model().fileBytes();
-            long memory =
-                    bytes
-                            + headroomBytes(
-                                    ModelSizes.of(model.model(), model.projector()).footprint(),
-                                    stages);
+            GgufManifest manifest =
+                    model.withSidecars(
+                            new ManifestBuilder(model.model(), "demo", "").buildWithoutDigests());
+            long bytes = manifest.tensorFileBytes();
+            long memory = bytes + headroomBytes(ModelSizes.of(manifest).footprint(), stages);
             monitor.setModelBytes(bytes);
             step.accept("starting %d workers".formatted(config.workers()));
             for (int i = 1; i <= config.workers(); i++) {

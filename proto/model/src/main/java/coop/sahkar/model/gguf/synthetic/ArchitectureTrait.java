@@ -270,7 +270,8 @@ enum ArchitectureTrait {
                             INDEXER,
                             HYPER_CONNECTIONS,
                             NO_ATTENTION_NORM,
-                            NO_FEED_FORWARD_NORM);
+                            NO_FEED_FORWARD_NORM,
+                            MTP);
             case DEEPSEEK4, DEEPSEEK41 ->
                     EnumSet.of(
                             ROUTER_BIAS,

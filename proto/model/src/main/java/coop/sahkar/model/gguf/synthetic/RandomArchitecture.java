@@ -320,7 +320,7 @@ final class RandomArchitecture {
             if (block >= model.blocks()) {
                 matrix(prefix + "nextn.eh_proj.weight", 2L * model.width(), model.width());
                 norm(prefix + "nextn.enorm", model.width());
-                norm(prefix + "nextn.hnorm", model.width());
+                norm(prefix + "nextn.hnorm", streams.mtpWidth());
             }
         }
         addGlobalTensors();

@@ -49,6 +49,11 @@ final class RandomResidualStreams {
                 };
     }
 
+    /** Floats in the hidden state that an MTP block reads. */
+    long mtpWidth() {
+        return architecture == Architecture.QWEN4EXP ? STREAMS * width : width;
+    }
+
     /** The number of leading layers that select their experts by token id. */
     int hashLayers() {
         return architecture == Architecture.DEEPSEEK4 ? 2 : 0;
@@ -114,6 +119,9 @@ final class RandomResidualStreams {
                     && block < model.blocks()) {
                 mixer(prefix + "hc_" + part, MIXES, 3);
             }
+        }
+        if (architecture == Architecture.QWEN4EXP && block >= model.blocks()) {
+            lowRankMixer(prefix + "nextn.hc_head");
         }
         if (!ngramLayers.contains(block)) {
             return;

@@ -68,7 +68,8 @@ final class RandomSparseAttention {
                                     .blocks()
                                     .map(block ->
                                             (block + 1) % RandomRecurrentBlocks.ATTENTION_INTERVAL
-                                                            == 0
+                                                                    == 0
+                                                            || block >= model.blocks()
                                                     ? GROUP
                                                     : 0));
             case DEEPSEEK4, DEEPSEEK41 -> putCompressionKeys(keys, prefix);

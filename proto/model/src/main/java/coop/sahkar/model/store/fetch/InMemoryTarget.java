@@ -5,14 +5,14 @@ import coop.sahkar.model.store.piece.PieceTarget;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 
-/** Collects a byte range in memory. Its digest is unknown, so it is not verified. */
+/** Collects a byte range in memory. It is not verified. */
 public final class InMemoryTarget implements PieceTarget {
     private static final String UNKNOWN_SHA256 = "0".repeat(64);
 
     private final Piece piece;
     private final ByteArrayOutputStream bytes = new ByteArrayOutputStream();
 
-    private InMemoryTarget(Piece piece) {
+    public InMemoryTarget(Piece piece) {
         this.piece = piece;
     }
 

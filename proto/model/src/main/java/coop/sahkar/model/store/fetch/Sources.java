@@ -1,5 +1,7 @@
 package coop.sahkar.model.store.fetch;
 
+import coop.sahkar.model.gguf.GgufManifest;
+import coop.sahkar.model.gguf.MtpFile;
 import coop.sahkar.model.hub.HubConnection;
 import coop.sahkar.model.store.piece.FetchPolicy;
 import coop.sahkar.model.store.piece.Source;
@@ -68,6 +70,28 @@ public final class Sources {
         return path.isEmpty() || validate(address).isPresent()
                 ? Optional.empty()
                 : Optional.of(URI.create(address).resolve(path).toString());
+    }
+
+    /** Opens the usable sources of a model's pieces, including those of its MTP file. */
+    public static List<Source> open(
+            List<String> addresses,
+            GgufManifest model,
+            FetchPolicy policy,
+            Transport transport,
+            Time time) {
+        MtpFile file = model.mtpFile().orElse(null);
+        List<Source> opened = new ArrayList<>();
+        for (Source source : open(addresses, model.partBytes(), policy, transport, time)) {
+            if (file == null || source instanceof WorkerSource) {
+                opened.add(source);
+            } else {
+                Optional<Source> mtp =
+                        sibling(source.address(), file.path())
+                                .flatMap(url -> openHttp(url, file.partBytes(), policy, time));
+                opened.add(new SourceWithMtpFile(source, model.fileBytes(), mtp));
+            }
+        }
+        return opened;
     }
 
     /**

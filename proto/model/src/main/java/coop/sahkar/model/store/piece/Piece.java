@@ -49,6 +49,10 @@ public record Piece(String name, long offset, long bytes, String sha256) {
         return new Piece(name, offset, bytes, UNKNOWN_SHA256);
     }
 
+    public Piece withOffset(long newOffset) {
+        return new Piece(name, newOffset, bytes, sha256);
+    }
+
     /** Returns the piece's name for error messages. */
     public String description() {
         if (name.isEmpty()) {

@@ -60,7 +60,7 @@ public final class LocalModel implements ModelOrigin {
     }
 
     /** Returns the absolute path of the GGUF file. */
-    Path path() {
+    private Path path() {
         return file.path().toAbsolutePath().normalize();
     }
 

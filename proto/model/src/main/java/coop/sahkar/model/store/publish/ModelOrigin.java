@@ -1,6 +1,10 @@
 package coop.sahkar.model.store.publish;
 
+import coop.sahkar.model.gguf.GgufException;
+import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.GgufModel;
+import coop.sahkar.model.gguf.ManifestBuilder;
+import coop.sahkar.model.gguf.MtpFile;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.TensorSummary;
@@ -48,6 +52,22 @@ public interface ModelOrigin extends AutoCloseable {
         return Optional.empty();
     }
 
+    /**
+     * Returns the MTP file that is published with the model; {@link #scan} fills in its digests.
+     */
+    default Optional<MtpFile> mtpFile() {
+        return Optional.empty();
+    }
+
+    /** Adds the MTP file and the projector to the manifest of the model alone. */
+    default GgufManifest withSidecars(GgufManifest alone) throws GgufException {
+        GgufManifest manifest =
+                mtpFile().isPresent() ? ManifestBuilder.addMtpFile(alone, mtpFile().get()) : alone;
+        return projector().isPresent()
+                ? ManifestBuilder.addProjector(manifest, projector().get())
+                : manifest;
+    }
+
     /** Returns the SHA-256 of the first file if it is known without reading the file. */
     default Optional<String> knownSha256() {
         return Optional.empty();
@@ -56,7 +76,7 @@ public interface ModelOrigin extends AutoCloseable {
     /** Returns the addresses from which workers can download the model without this process. */
     List<String> addresses();
 
-    /** Returns the model's parts and then its projector; empty unless all are on this machine. */
+    /** Returns the model's parts, MTP file and projector; empty unless all are local. */
     default List<Path> localFiles() {
         return List.of();
     }

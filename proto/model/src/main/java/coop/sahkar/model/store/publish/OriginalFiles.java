@@ -14,7 +14,7 @@ import java.util.Optional;
  * The files from which a model was published on a coordinator's own machine, so that it serves them
  * in place. A file beside its copies names them.
  *
- * @param paths the model's parts, and then its projector
+ * @param paths the model's parts, MTP file and projector
  * @param stamps their {@link FileStamp}s; while those stay the same, the files are not read again
  */
 public record OriginalFiles(List<Path> paths, String stamps) {

@@ -3,7 +3,6 @@ package coop.sahkar.model.store.publish;
 import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.gguf.ManifestBuilder;
 import coop.sahkar.model.gguf.ProgressListener;
-import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.gguf.TensorSummary;
 import coop.sahkar.model.gguf.ZeroCheck;
 import coop.sahkar.model.store.ModelsClient;
@@ -92,15 +91,11 @@ public final class Publisher {
             if (versions.keepsTemplate() && !keptTemplate.isEmpty()) {
                 manifest = buildManifest(origin, name, keptTemplate, digests);
             }
-            // A version that only adds a projector takes over the name without being asked to.
-            boolean addsProjector =
-                    manifest.projector().isPresent()
-                            && previousTemplate.equals(manifest.chatTemplate())
-                            && previous.filter(other -> other.projector().isEmpty()).isPresent();
+            boolean addsSidecar = previous.isPresent() && addsSidecar(previous.get(), manifest);
             beforeRegistration.accept(manifest.id());
             PublishOptions resolved =
                     options.withChatTemplate(manifest.chatTemplate())
-                            .withReplace(options.replace() || addsProjector);
+                            .withReplace(options.replace() || addsSidecar);
             Publication published =
                     serveAndRegister(origin, manifest, warning, externalSources, resolved);
             succeeded = true;
@@ -139,12 +134,17 @@ public final class Publisher {
     private static GgufManifest buildManifest(
             ModelOrigin origin, String name, String chatTemplate, List<String> digests)
             throws IOException {
-        GgufManifest manifest =
-                new ManifestBuilder(origin.model(), name, chatTemplate).build(digests);
-        Optional<Projector> projector = origin.projector();
-        return projector.isPresent()
-                ? ManifestBuilder.addProjector(manifest, projector.get())
-                : manifest;
+        return origin.withSidecars(
+                new ManifestBuilder(origin.model(), name, chatTemplate).build(digests));
+    }
+
+    /** A version that only adds a projector or an MTP file takes over the name unasked. */
+    private static boolean addsSidecar(GgufManifest previous, GgufManifest next) {
+        boolean addsMtp = previous.mtpFile().isEmpty() && next.mtpFile().isPresent();
+        return previous.chatTemplate().equals(next.chatTemplate())
+                && (previous.projector().isEmpty()
+                        ? addsMtp || next.projector().isPresent()
+                        : addsMtp && previous.projector().equals(next.projector()));
     }
 
     private static void throwIfPresent(Optional<String> problem) throws StoreException {
@@ -204,8 +204,18 @@ public final class Publisher {
     static PublishReply register(
             GgufManifest manifest, List<String> sources, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
-        return new ModelsClient(options.coordinators(), options.transport(), options.time())
-                .publish(request(manifest, sources, options));
+        ModelsClient client =
+                new ModelsClient(options.coordinators(), options.transport(), options.time());
+        PublishRequest request = request(manifest, sources, options);
+        if (client.versions(manifest.name()).stream()
+                .anyMatch(version -> version.getModelId().equals(manifest.id()))) {
+            // The pool keeps the memory profile and split points that an earlier release derived.
+            Manifest published = client.encodedManifest(manifest.id());
+            if (published.getTensorsList().equals(request.getManifest().getTensorsList())) {
+                request = request.toBuilder().setManifest(published).build();
+            }
+        }
+        return client.publish(request);
     }
 
     private static PublishRequest request(

@@ -1,7 +1,6 @@
 package coop.sahkar.model.store.publish;
 
 import coop.sahkar.model.gguf.GgufManifest;
-import coop.sahkar.model.gguf.Projector;
 import coop.sahkar.model.store.ShardStore;
 import coop.sahkar.model.store.disk.ShardLayout;
 import coop.sahkar.model.store.disk.StoredKey;
@@ -67,7 +66,7 @@ public final class ServedCopy implements AutoCloseable {
         List<Piece> pieces = ShardStore.pieces(manifest);
         ShardLayout layout =
                 new ShardLayout(
-                        manifest.fileBytes(),
+                        manifest.tensorFileBytes(),
                         List.of(),
                         pieces.stream()
                                 .map(piece -> new ShardLayout.PlacedPiece(piece, piece.offset()))
@@ -83,7 +82,7 @@ public final class ServedCopy implements AutoCloseable {
         opened.addAll(
                 Sources.open(
                         sources,
-                        manifest.partBytes(),
+                        manifest,
                         FetchPolicy.DEFAULT,
                         options.transport(),
                         options.time()));
@@ -103,7 +102,8 @@ public final class ServedCopy implements AutoCloseable {
                     .obtainProjector(
                             manifest,
                             sources,
-                            (done, _) -> progress.onProgress(manifest.fileBytes() + done, total),
+                            (done, _) ->
+                                    progress.onProgress(manifest.tensorFileBytes() + done, total),
                             cancellation)
                     .close();
         }
@@ -116,7 +116,7 @@ public final class ServedCopy implements AutoCloseable {
         return open(manifest, files(manifest, folder), options);
     }
 
-    /** Like the other {@code open}, for a model's parts and its projector. */
+    /** Like the other {@code open}, for a model's parts, its MTP file and its projector. */
     public static ServedCopy open(GgufManifest manifest, List<Path> files, PublishOptions options)
             throws IOException, InterruptedException {
         return serve(
@@ -145,8 +145,8 @@ public final class ServedCopy implements AutoCloseable {
     }
 
     /**
-     * Serves a GGUF file, and the projector beside it, in place; empty if they are not exactly this
-     * model. Reads all of it.
+     * Serves a GGUF file, and the MTP file and projector beside it, in place; empty if they are not
+     * exactly this model. Reads all of it.
      */
     public static Optional<ServedCopy> inPlace(
             GgufManifest manifest, Path path, PublishOptions options, Cancellation cancellation)
@@ -155,13 +155,15 @@ public final class ServedCopy implements AutoCloseable {
             return Optional.empty();
         }
         List<Path> files = new ArrayList<>(List.of(path));
-        Projector projector = manifest.projector().orElse(null);
-        if (projector != null) {
+        List<String> sidecars = new ArrayList<>();
+        manifest.mtpFile().ifPresent(mtp -> sidecars.add(mtp.path()));
+        manifest.projector().ifPresent(projector -> sidecars.add(projector.path()));
+        for (String sidecar : sidecars) {
             File beside =
                     new File(
                             path.toAbsolutePath().toFile().getParentFile(),
-                            URI.create(projector.path()).getPath());
-            if (!beside.isFile() || beside.length() != projector.bytes()) {
+                            URI.create(sidecar).getPath());
+            if (!beside.isFile()) {
                 return Optional.empty();
             }
             files.add(beside.toPath());
@@ -171,7 +173,7 @@ public final class ServedCopy implements AutoCloseable {
                 : Optional.empty();
     }
 
-    /** True if these parts and projector are exactly this model. Reads all of them. */
+    /** True if these files are exactly this model. Reads all of them. */
     public static boolean matches(
             GgufManifest manifest, List<Path> files, Cancellation cancellation) throws IOException {
         if (files.stream().mapToLong(path -> path.toFile().length()).sum()
