@@ -171,24 +171,7 @@ enum ArchitectureTrait {
                 traits.addAll(EnumSet.of(SLIDING_WINDOW, EXPERT_LENGTH, EXPERT_BIAS));
                 yield traits;
             }
-            case QWEN35MOE, QWEN3NEXT -> {
-                Set<ArchitectureTrait> traits =
-                        EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM);
-                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, GATED_SHARED_EXPERT, MTP));
-                yield traits;
-            }
-            case LFM2MOE -> {
-                Set<ArchitectureTrait> traits =
-                        EnumSet.of(SHORT_CONVOLUTION, HEAD_NORMS, EXPERT_LENGTH);
-                traits.addAll(EnumSet.of(ROUTER_BIAS, LEADING_DENSE));
-                yield traits;
-            }
-            case NEMOTRON_H_MOE -> {
-                Set<ArchitectureTrait> traits = of(Architecture.NEMOTRON_H);
-                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, ROUTER_BIAS));
-                yield traits;
-            }
-
+            case QWEN35MOE, QWEN3NEXT, LFM2MOE, NEMOTRON_H_MOE -> ofHybridMoe(architecture);
             case MINIMAX_M2 -> EnumSet.of(FULL_QK_NORMS, ROUTER_BIAS);
             case LLAMA4 -> EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT);
             case GRANITEMOE -> EnumSet.of(LOGIT_SCALE, SCALED);
@@ -219,6 +202,30 @@ enum ArchitectureTrait {
                             ROUTER_BIAS,
                             MTP);
             default -> ofLargeMoe(architecture);
+        };
+    }
+
+    /** Returns the traits of a mixture-of-experts architecture with recurrent layers. */
+    private static Set<ArchitectureTrait> ofHybridMoe(Architecture architecture) {
+        return switch (architecture) {
+            case QWEN35MOE, QWEN3NEXT -> {
+                Set<ArchitectureTrait> traits =
+                        EnumSet.of(DELTA_NET, HEAD_NORMS, POST_ATTENTION_NORM);
+                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, GATED_SHARED_EXPERT, MTP));
+                yield traits;
+            }
+            case LFM2MOE -> {
+                Set<ArchitectureTrait> traits =
+                        EnumSet.of(SHORT_CONVOLUTION, HEAD_NORMS, EXPERT_LENGTH);
+                traits.addAll(EnumSet.of(ROUTER_BIAS, LEADING_DENSE));
+                yield traits;
+            }
+            case NEMOTRON_H_MOE -> {
+                Set<ArchitectureTrait> traits = of(Architecture.NEMOTRON_H);
+                traits.addAll(EnumSet.of(EXPERT_LENGTH, SHARED_EXPERT, ROUTER_BIAS));
+                yield traits;
+            }
+            default -> throw new IllegalArgumentException(architecture.id());
         };
     }
 
@@ -253,6 +260,31 @@ enum ArchitectureTrait {
                             SLIDING_WINDOW,
                             WINDOW_PATTERN,
                             MTP);
+            case GLM5_NEXT, QWEN4EXP, DEEPSEEK4, DEEPSEEK41 -> hyperConnectedTraits(architecture);
+            case MUSE_SPARK ->
+                    EnumSet.of(
+                            ROUTER_BIAS,
+                            HEAD_NORMS,
+                            ATTENTION_GATE,
+                            SLIDING_WINDOW,
+                            LOGIT_SCALE,
+                            LATENT_EXPERTS);
+            case LAGUNA ->
+                    EnumSet.of(
+                            LEADING_DENSE, ROUTER_BIAS, HEAD_NORMS, ATTENTION_GATE, SLIDING_WINDOW);
+            case MISTRAL_LARGE4 -> EnumSet.of(LEADING_DENSE, LATENT_ATTENTION, INDEXER, SHARED_KV);
+            case KIMI_K3 ->
+                    EnumSet.of(
+                            LEADING_DENSE, ROUTER_BIAS, LATENT_ATTENTION, KDA, ATTENTION_RESIDUALS);
+            default ->
+                    throw new IllegalArgumentException(
+                            "the traits of " + architecture + " are not defined");
+        };
+    }
+
+    /** Returns the distinctive traits of an architecture with several residual streams. */
+    private static Set<ArchitectureTrait> hyperConnectedTraits(Architecture architecture) {
+        return switch (architecture) {
             case GLM5_NEXT ->
                     EnumSet.of(
                             LEADING_DENSE,
@@ -279,24 +311,7 @@ enum ArchitectureTrait {
                             COMPRESSED_ATTENTION,
                             INDEXER,
                             HYPER_CONNECTIONS);
-            case MUSE_SPARK ->
-                    EnumSet.of(
-                            ROUTER_BIAS,
-                            HEAD_NORMS,
-                            ATTENTION_GATE,
-                            SLIDING_WINDOW,
-                            LOGIT_SCALE,
-                            LATENT_EXPERTS);
-            case LAGUNA ->
-                    EnumSet.of(
-                            LEADING_DENSE, ROUTER_BIAS, HEAD_NORMS, ATTENTION_GATE, SLIDING_WINDOW);
-            case MISTRAL_LARGE4 -> EnumSet.of(LEADING_DENSE, LATENT_ATTENTION, INDEXER, SHARED_KV);
-            case KIMI_K3 ->
-                    EnumSet.of(
-                            LEADING_DENSE, ROUTER_BIAS, LATENT_ATTENTION, KDA, ATTENTION_RESIDUALS);
-            default ->
-                    throw new IllegalArgumentException(
-                            "the traits of " + architecture + " are not defined");
+            default -> throw new IllegalArgumentException(architecture.id());
         };
     }
 }
