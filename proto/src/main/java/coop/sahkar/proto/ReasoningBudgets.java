@@ -48,7 +48,7 @@ public final class ReasoningBudgets {
                 || endTags.contains("")) {
             return problem(
                     END_TAGS_FIELD,
-                    "must hold 1 to %d tags that are not empty, such as \"</think>\""
+                    "must hold 1 to %s tags that are not empty, such as \"</think>\""
                             .formatted(Limits.MAX_REASONING_END_TAGS));
         }
         return endTags.stream()
@@ -62,7 +62,7 @@ public final class ReasoningBudgets {
                 ? Optional.empty()
                 : problem(
                         field,
-                        "has a text of %d characters; at most %d are allowed"
+                        "has a text of %s characters; at most %s are allowed"
                                 .formatted(text.length(), Limits.MAX_REASONING_BUDGET_TEXT_CHARS));
     }
 
