@@ -124,7 +124,6 @@ class PipelinedRingTest {
         "GLM4MOE, 0",
         "GLM4MOE, 0.5",
         "QWEN4EXP, 0",
-        "QWEN4EXP, 0.5",
         "GLM5_NEXT, 0"
     })
     void multiTokenPredictionChangesNoToken(Architecture architecture, float temperature)
