@@ -1,5 +1,6 @@
 package coop.sahkar.client;
 
+import org.jspecify.annotations.Nullable;
 import java.util.Collections;
 import java.time.Duration;
 import java.util.List;
@@ -262,12 +263,20 @@ public record GenerationOptions(
         private OptionalInt logprobs = OptionalInt.empty();
         private ExtendedOptions extended = ExtendedOptions.NONE;
 
-        private final Set<String> unset = new TreeSet<>(SAMPLING_PARAMETERS);
+        /** Null until a sampling parameter gets a value. */
+        private @Nullable Set<String> unset;
 
         private Builder() {}
 
+        private Set<String> unset() {
+            if (unset == null) {
+                unset = new TreeSet<>(SAMPLING_PARAMETERS);
+            }
+            return unset;
+        }
+
         private Builder markSet(String name) {
-            unset.remove(name);
+            unset().remove(name);
             return this;
         }
 
@@ -303,7 +312,7 @@ public record GenerationOptions(
          * set.
          */
         public Builder fallbackTemperature(double value) {
-            if (unset.contains("temperature")) {
+            if (unset().contains("temperature")) {
                 temperature = (float) value;
             }
             return this;
@@ -427,13 +436,13 @@ public record GenerationOptions(
         }
 
         public GenerationOptions build() {
-            GenerationOptions unmarked = build(extended.markUnset(null));
-            return unmarked.unsetParameters().equals(unset)
+            GenerationOptions unmarked = create(extended.markUnset(null));
+            return unset == null || unmarked.unsetParameters().equals(unset)
                     ? unmarked
-                    : build(extended.markUnset(Collections.unmodifiableSet(new TreeSet<>(unset))));
+                    : create(extended.markUnset(Collections.unmodifiableSet(new TreeSet<>(unset))));
         }
 
-        private GenerationOptions build(ExtendedOptions marked) {
+        private GenerationOptions create(ExtendedOptions marked) {
             return new GenerationOptions(
                     maxTokens,
                     stop,

@@ -369,7 +369,8 @@ class ReleasedDataIT {
 
         withLog((address, log) -> {
             assertThat(runAsOperator(address, "models", "--json"))
-                    .containsPattern("\"context_length\" : 384");
+                    .containsPattern("\"context_length\" : 384")
+                    .contains("\"uses_file_defaults\" : false");
             assertThat(runAsOperator(address, "policy"))
                     .containsPattern("pool.resting_session_millis\\W+7200000");
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
@@ -478,6 +479,22 @@ class ReleasedDataIT {
         withCoordinator(address -> {
             assertThat(runAsOperator(address, "policy").lines())
                     .contains("pool.cache_on_disk=on", "ledger.cached_prompt_percent=7");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
+    @Test
+    void format12KeepsAModelsDefaults() throws IOException {
+        Path backup = Path.of("src/test/resources/released/12/backup").toAbsolutePath();
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withCoordinator(address -> {
+            assertRows(
+                    runAsOperator(address, "models", "defaults", "strict"),
+                    List.of(
+                            "temperature 0.3 operator 0.6",
+                            "top_k 1 file 1",
+                            "reasoning_budget 4096 operator"));
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
         });
     }
