@@ -212,6 +212,30 @@ class GatewayBreadthIT extends WithPool {
     }
 
     @Test
+    void fieldsOfOtherServersWorkOrAreRejectedOrReported() throws Exception {
+        Http http = new Http(pool().address());
+        ObjectNode body = chatRequest("What is a worker?").put("cache_prompt", false);
+        body.putArray("lora");
+        body.putObject("extra_params").put("grammar", "root ::= [7]");
+        var reply = http.post("/v1/messages", body.toString());
+        assertThat(JSON.readTree(reply.body()).at("/content/0/text").asString()).isEqualTo("7");
+        assertThat(reply.headers().firstValue("x-sahkar-adjusted")).hasValue("cache_prompt");
+
+        body.withArray("/lora").addObject().put("id", 0).put("scale", 1);
+        var rejected = http.post(CHAT, body.toString());
+        assertThat(JSON.readTree(rejected.body()).at("/error/param").asString()).isEqualTo("lora");
+
+        ObjectNode prefill = chatRequest("What is a worker?").put("continue_final_message", true);
+        prefill.withArray("/messages").addObject().put("role", "assistant").put("content", "A b");
+        assertThat(post("/apply-template", prefill).get("prompt").stringValue()).endsWith("A b");
+
+        ObjectNode two = JSON.createObjectNode().put("prompt", "A worker").put("n_cmpl", 2);
+        assertThat(post("/completion", two.put("max_tokens", 1)).findValues("tokens_predicted"))
+                .map(JsonNode::intValue)
+                .containsExactly(1, 1);
+    }
+
+    @Test
     void ollamaFormatAndMultipleChoicesWork() throws Exception {
         ObjectNode body = JSON.createObjectNode().put("model", pool().model());
         body.put("prompt", "What is a worker?").put("stream", false);
