@@ -2,6 +2,7 @@ package coop.sahkar.governance;
 
 import java.util.Locale;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -74,6 +75,17 @@ public final class SettingParser {
         return digits.matches("-?\\d{1,18}")
                 ? OptionalLong.of(Long.parseLong(digits))
                 : OptionalLong.empty();
+    }
+
+    /** Reads a number of tokens that is not negative, such as {@code 8,000} or {@code 8k}. */
+    public static OptionalInt parseTokens(String text) {
+        String number = stripSpaces(text).replaceFirst("[kK]$", "");
+        long unit = number.equals(stripSpaces(text)) ? 1 : 1024;
+        return parseLong(number).stream()
+                .filter(count -> count >= 0)
+                .map(count -> Math.min(count, Integer.MAX_VALUE) * unit)
+                .mapToInt(tokens -> Math.clamp(tokens, 0, Integer.MAX_VALUE))
+                .findFirst();
     }
 
     /** Strips surrounding whitespace, treating non-breaking spaces from pasted text as spaces. */

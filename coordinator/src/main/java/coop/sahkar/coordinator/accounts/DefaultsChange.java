@@ -8,7 +8,7 @@ import coop.sahkar.proto.ModelDefaults;
 import java.util.Arrays;
 import java.util.Locale;
 import java.util.Map;
-import java.util.OptionalLong;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -66,13 +66,9 @@ final class DefaultsChange {
                                                 quote(text))));
     }
 
-    /** Reads {@code 8,000} and {@code 8k}. */
     private static String count(String text) {
-        if (text.matches("\\d{1,6}k")) {
-            return Long.toString(1024 * Long.parseLong(text.replace("k", "")));
-        }
-        OptionalLong count = SettingParser.parseLong(text);
-        return count.isPresent() ? Long.toString(count.getAsLong()) : text;
+        OptionalInt count = SettingParser.parseTokens(text);
+        return count.isPresent() ? Integer.toString(count.getAsInt()) : text;
     }
 
     private static RefusedException unknown(String name) {

@@ -104,6 +104,7 @@ class ChatsPageIT extends InBrowser {
             page.locator(".sampling summary").press("Enter");
             page.getByLabel("Temperature").fill("0,5");
             page.getByLabel("Max tokens").fill("3");
+            page.getByLabel("Reasoning budget").fill("2,000");
             page.getByLabel("Top-p").fill("90");
             page.getByText("Ignored: enter a number from 0 to 1.").waitFor();
             hema.assertNoProblems();
@@ -117,10 +118,11 @@ class ChatsPageIT extends InBrowser {
                             .postData();
             assertThat(request)
                     .contains(prompt, "\"temperature\":0.5", "\"max_tokens\":3", "\"top_p\":0.9,")
+                    .contains("\"reasoning_budget_tokens\":2000")
                     .doesNotContain("seed");
             hema.awaitReply();
 
-            page.getByText("Sampling (2 set)").click();
+            page.getByText("Sampling (3 set)").click();
             page.getByText("Reset to defaults").click();
             page.reload();
             assertThat(page.locator(".sampling summary").textContent()).isEqualTo("Sampling");

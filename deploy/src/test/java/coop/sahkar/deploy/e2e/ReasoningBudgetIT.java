@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
+import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -45,6 +46,7 @@ class ReasoningBudgetIT extends WithPool {
                                                     aForcedTokenHasTheModelsLogprob();
                                                     anAssistantPrefillCounts();
                                                     aPlainPromptNamesItsTags();
+                                                    theTerminalChatHasABudget();
                                                     theTailIsKilledAtTheLimit();
                                                 }))));
     }
@@ -96,6 +98,16 @@ class ReasoningBudgetIT extends WithPool {
         GenerateRequest.Builder request = chat(3).setPrompt("How many?");
         request.getReasoningBudgetBuilder().setStartTag("<think>").addEndTags("</think>");
         assertThat(generate(request, _ -> {})).isEqualTo(WITHIN_BUDGET + ANSWER);
+    }
+
+    private void theTerminalChatHasABudget() {
+        InProcessCli.Run chat =
+                pool().asOperator(
+                                "chat", "--model=qwen3-limit", "--reasoning-budget=3", "How many?");
+        assertThat(chat.out()).isEqualToIgnoringNewLines("You need 12 sacks.");
+        assertThat(chat.err()).isEqualToIgnoringNewLines("Six fields, tw");
+        assertThat(pool().fails("chat", "--model=qwen3-limit", "--reasoning-budget=lots", "Hi"))
+                .contains("'lots' is not a reasoning budget");
     }
 
     /** A long message keeps the tail forcing tokens while it is killed. */

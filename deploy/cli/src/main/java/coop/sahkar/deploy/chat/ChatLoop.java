@@ -37,6 +37,7 @@ public final class ChatLoop {
             /system TEXT   start a new conversation with this system prompt (none if omitted)
             /model [NAME]  list the models, or switch to another
             /image FILE    attach an image to your next message
+            /budget [N]    end the model's reasoning after N tokens (the model's default if omitted)
             /stats         show timings of the last response
             /quit          exit (or Ctrl-D)
             End a line with \\ to continue on the next. Ctrl-C stops a response; press it twice at the prompt to exit.\
@@ -148,6 +149,7 @@ public final class ChatLoop {
                                 + (argument.isEmpty() ? "." : " with system prompt: " + argument));
             }
             case "/image" -> attachImage(terminal, argument);
+            case "/budget" -> setReasoningBudget(terminal, argument);
             case "/model" -> selectModel(terminal, argument);
             case "/stats" ->
                     println(
@@ -157,6 +159,14 @@ public final class ChatLoop {
                                     .map(stats)
                                     .orElse("No response has completed yet."));
             default -> println(terminal, "There is no " + name + ".\n" + HELP);
+        }
+    }
+
+    private void setReasoningBudget(Terminal terminal, String argument) {
+        try {
+            println(terminal, conversation.setReasoningBudget(argument));
+        } catch (IllegalArgumentException invalid) {
+            println(terminal, String.valueOf(invalid.getMessage()));
         }
     }
 

@@ -2,18 +2,22 @@ package coop.sahkar.deploy.chat;
 
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
+import coop.sahkar.client.ExtendedOptions;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.Images;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
+import coop.sahkar.governance.SettingParser;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -24,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Conversation {
     private final InferenceClient client;
-    private final GenerationOptions options;
+    private final GenerationOptions.Builder options;
     private final List<ChatMessage> history = new ArrayList<>();
     private final List<String> attachments = new ArrayList<>();
     private String model;
@@ -36,9 +40,13 @@ public final class Conversation {
      * Creates an empty conversation.
      *
      * @param system the system prompt; empty for none
+     * @param options the conversation replaces their extended options with its reasoning budget
      */
     public Conversation(
-            InferenceClient client, String model, String system, GenerationOptions options) {
+            InferenceClient client,
+            String model,
+            String system,
+            GenerationOptions.Builder options) {
         this.client = client;
         this.model = model;
         this.system = system;
@@ -88,7 +96,7 @@ public final class Conversation {
         }
         messages.addAll(history);
         messages.add(question);
-        InferenceRequest request = InferenceRequest.chat(model, messages).with(options);
+        InferenceRequest request = InferenceRequest.chat(model, messages).with(options.build());
         try (TokenStream stream = client.stream(request)) {
             activeStream = stream;
             StringBuilder answer = new StringBuilder();
@@ -133,6 +141,30 @@ public final class Conversation {
     public void setSystemPrompt(String text) {
         system = text;
         history.clear();
+    }
+
+    /**
+     * Sets the reasoning budget of later replies: a number of tokens, {@code unlimited}, or {@code
+     * default} for the model's. Returns the setting in words.
+     *
+     * @throws IllegalArgumentException with a message for the user, if the text is none of these
+     */
+    public String setReasoningBudget(String text) {
+        String budget = text.strip().toLowerCase(Locale.ROOT);
+        if (budget.isEmpty() || budget.equals("default")) {
+            options.extended(ExtendedOptions.NONE);
+            return "The model's default reasoning budget applies, if it has one.";
+        }
+        OptionalInt limit = SettingParser.parseTokens(budget);
+        if (limit.isEmpty() && !budget.equals("unlimited") && !budget.equals("-1")) {
+            throw new IllegalArgumentException(
+                    "'%s' is not a reasoning budget; give a number of tokens such as 0, 500 or 2k, or 'unlimited'."
+                            .formatted(text));
+        }
+        options.extended(ExtendedOptions.NONE.reasoningBudget(limit.orElse(Integer.MAX_VALUE)));
+        return limit.isPresent()
+                ? "Reasoning ends after %d tokens.".formatted(limit.getAsInt())
+                : "Reasoning has no limit.";
     }
 
     /** Switches the model and keeps the history. */

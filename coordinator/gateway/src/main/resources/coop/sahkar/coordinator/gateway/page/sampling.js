@@ -12,6 +12,7 @@ const PARAMETERS = /** @type {const} */ ([
   { name: "min_p", min: 0, max: 1, whole: false, fallback: 0 },
   { name: "repetition_penalty", min: 0.1, max: 10, whole: false, fallback: 1 },
   { name: "max_tokens", min: 1, max: 1_000_000, whole: true, fallback: null },
+  { name: "reasoning_budget_tokens", min: 0, max: 1_000_000, whole: true, fallback: null },
   { name: "seed", min: 0, max: 2 ** 31 - 1, whole: true, fallback: null },
 ]);
 

@@ -113,6 +113,11 @@ export const TEXTS = {
   sampling_repetition_penalty_hint: ["Above 1 reduces repetition.", "1 से ऊपर दोहराव घटता है।"],
   sampling_max_tokens: ["Max tokens", "अधिकतम टोकन"],
   sampling_max_tokens_hint: ["Limits the response length.", "उत्तर की लंबाई सीमित करता है।"],
+  sampling_reasoning_budget_tokens: ["Reasoning budget", "तर्क का बजट"],
+  sampling_reasoning_budget_tokens_hint: [
+    "After this many tokens of reasoning, the model answers.",
+    "इतने टोकन तर्क करने के बाद मॉडल उत्तर देता है।",
+  ],
   sampling_seed: ["Seed", "सीड"],
   sampling_seed_hint: ["Makes sampling repeatable.", "सैंपलिंग को दोहराने योग्य बनाता है।"],
   servedBySetting: ["Choose whose machines serve you", "चुनें कि किसकी मशीनें उत्तर दें"],

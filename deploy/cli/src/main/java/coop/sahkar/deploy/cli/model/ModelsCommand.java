@@ -19,6 +19,7 @@ import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.governance.SettingParser;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.ModelStates;
@@ -52,8 +53,6 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
 import java.util.function.Function;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -105,8 +104,6 @@ import picocli.CommandLine.Parameters;
 public final class ModelsCommand extends Subcommand {
     /** The list does not wait long for the plans below it. */
     private static final int LIST_FITS_TIMEOUT_SECONDS = 15;
-
-    private static final Pattern CONTEXT_LENGTH = Pattern.compile("([1-9][0-9]{0,9})([kK]?)");
 
     enum Action {
         LIST,
@@ -413,12 +410,9 @@ public final class ModelsCommand extends Subcommand {
     }
 
     private OptionalInt parseContext() {
-        Matcher length = CONTEXT_LENGTH.matcher(value().replaceAll("[,_\\s]", ""));
-        if (!length.matches()) {
-            return OptionalInt.empty();
-        }
-        long tokens = Long.parseLong(length.group(1)) * (length.group(2).isEmpty() ? 1 : 1024);
-        return OptionalInt.of(Math.clamp(tokens, 0, Integer.MAX_VALUE));
+        return SettingParser.parseTokens(value().replaceAll("[,_\\s]", "")).stream()
+                .filter(tokens -> tokens > 0)
+                .findFirst();
     }
 
     private int setDraftModel() {

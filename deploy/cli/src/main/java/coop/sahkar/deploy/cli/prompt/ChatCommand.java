@@ -39,6 +39,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar chat \"What is a worker?\"",
             "  echo \"What is a worker?\" | sahkar chat > answer.txt",
             "  sahkar chat --image photo.jpg \"What is in this picture?\"",
+            "  sahkar chat --reasoning-budget 2k",
             "  sahkar chat --model hf.co/USER/REPO:Q4_K_M",
             "  sahkar chat --fallback groq --allow-training \"What is a worker?\"",
             "  sahkar chat --model sahkar-tiny-q8_0 --temperature 0.8 --seed 7 \"Tell me a story.\"",
@@ -66,6 +67,13 @@ public final class ChatCommand extends Subcommand {
             description = "Attach a PNG, JPEG, WebP or GIF file to the first message; repeatable.")
     private List<Path> images = List.of();
 
+    @Option(
+            names = "--reasoning-budget",
+            paramLabel = "TOKENS",
+            description =
+                    "End the model's reasoning after this many tokens, such as 0, 500 or 2k, or 'unlimited'. Default: the model's, if it has one.")
+    private String reasoningBudget = "";
+
     @Option(names = "--stats", description = "Print token counts and timings on stderr.")
     private boolean stats;
 
@@ -80,6 +88,7 @@ public final class ChatCommand extends Subcommand {
             Conversation conversation =
                     new Conversation(client, target.model(), system, sampling.options());
             try {
+                conversation.setReasoningBudget(reasoningBudget);
                 images.forEach(conversation::attach);
             } catch (IllegalArgumentException unsuitable) {
                 throw new CommandFailure(ExitCode.USAGE, String.valueOf(unsuitable.getMessage()));

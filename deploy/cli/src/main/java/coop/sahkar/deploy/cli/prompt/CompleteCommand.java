@@ -66,7 +66,7 @@ public final class CompleteCommand extends Subcommand {
                 fallback.client(pool, key, model.name(), this::note);
         try (InferenceClient client = target.client()) {
             InferenceRequest request =
-                    InferenceRequest.prompt(target.model(), text).with(sampling.options());
+                    InferenceRequest.prompt(target.model(), text).with(sampling.options().build());
             Completion completion =
                     json ? client.complete(request) : streamToStdout(client, request);
             if (json) {

@@ -66,7 +66,8 @@ final class SamplingOptions {
                     "Use only the workers of these accounts, separated by commas, and no fallback provider. The coordinator still sees the text.")
     private @Nullable String servedBy;
 
-    GenerationOptions options() {
+    /** Returns the options, once they are known to be valid. */
+    GenerationOptions.Builder options() {
         GenerationOptions.Builder options =
                 GenerationOptions.builder()
                         .fallbackTemperature(0)
@@ -91,7 +92,8 @@ final class SamplingOptions {
             if (servedBy != null) {
                 options.servedBy(servedBy.split(",", -1));
             }
-            return options.build();
+            options.build();
+            return options;
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
         }

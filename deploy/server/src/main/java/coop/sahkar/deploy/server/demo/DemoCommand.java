@@ -151,7 +151,7 @@ public final class DemoCommand extends Subcommand {
             if (chaos) {
                 return runChaos(pool, client, lifetime);
             }
-            GenerationOptions greedy = GenerationOptions.builder().temperature(0).build();
+            GenerationOptions.Builder greedy = GenerationOptions.builder().temperature(0);
             Conversation conversation = new Conversation(client, pool.modelId(), "", greedy);
             return prompt.isEmpty()
                     ? runInteractive(pool, conversation, lifetime)
