@@ -12,6 +12,7 @@ import coop.sahkar.model.gguf.GgufLayout;
 import coop.sahkar.model.gguf.GgufWriter;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.GenericModel;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.testing.CampaignOnly;
@@ -79,7 +80,7 @@ class ArchitecturesIT {
         String usual = Boolean.getBoolean("sahkar.campaign") ? "all" : "gpt-oss,deepseek41";
         List<String> named =
                 List.of(System.getProperty("sahkar.test.architectures", usual).split(","));
-        return Arrays.stream(Architecture.values())
+        return GenericModel.described()
                 .filter(one ->
                         one.isSplittable() && (named.contains("all") || named.contains(one.id())));
     }

@@ -25,6 +25,7 @@ import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
@@ -95,6 +96,33 @@ final class StandInChecks {
         for (WeightlessModel model : MODELS) {
             Shard shard = middle(model);
             compareWithServer(shard, shard.file(), MAX_RATIO);
+        }
+    }
+
+    /** Mistral Large 4's middle shard reads the KV cache of layer 35, which it does not have. */
+    void shardsOfTheLargestModelsStayWithinTheirPlans() throws Exception {
+        for (WeightlessModel model :
+                List.of(
+                        WeightlessModel.MUSE_GLIMMER_30B,
+                        WeightlessModel.MUSE_SPARK_816B,
+                        WeightlessModel.MISTRAL_LARGE_4,
+                        WeightlessModel.HY3_295B,
+                        WeightlessModel.LAGUNA_XS_2)) {
+            Cuts cuts = model.splitPoints(gpu.release());
+            int middle = 2 * cuts.units() / 3;
+            System.out.printf("%s has %d parts%n", model, cuts.units());
+            for (Span span :
+                    List.of(
+                            cuts.span(0, 2),
+                            cuts.span(middle, middle + 2),
+                            cuts.span(cuts.units() - 2, cuts.units()))) {
+                softly.assertThat(span.length()).as("%s", model).isLessThanOrEqualTo(8);
+                Shard shard = shard(model, span);
+                StandInWorker worker = worker(PLENTY, PLENTY);
+                try (Loaded loaded = worker.load(shard, CELLS, KvType.F16)) {
+                    assertWithinPlan(worker, shard, loaded);
+                }
+            }
         }
     }
 

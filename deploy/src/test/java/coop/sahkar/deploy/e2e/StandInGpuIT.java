@@ -30,6 +30,11 @@ class StandInGpuIT {
     }
 
     @Test
+    void largestModels() throws Exception {
+        run(Backend.CUDA, "shardsOfTheLargestModelsStayWithinTheirPlans");
+    }
+
+    @Test
     void otherContexts() throws Exception {
         Path folder =
                 ConfiguredPath.orSkip(

@@ -14,6 +14,7 @@ import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.ValueType;
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import java.io.IOException;
@@ -23,6 +24,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
+import java.util.function.IntUnaryOperator;
 import java.util.stream.IntStream;
 
 /**
@@ -35,7 +37,12 @@ enum WeightlessModel {
     QWEN35_35B_A3B("qwen35moe", 40, 2048, 248_320),
     GEMMA4_31B("gemma4", 60, 5376, 262_144),
     GPT_OSS_20B("gpt-oss", 24, 2880, 201_088),
-    GPT_OSS_120B("gpt-oss", 36, 2880, 201_088);
+    GPT_OSS_120B("gpt-oss", 36, 2880, 201_088),
+    MUSE_GLIMMER_30B("muse-glimmer", 52, 6656, 202_048),
+    MUSE_SPARK_816B("muse-spark", 62, 8192, 202_048),
+    MISTRAL_LARGE_4("mistral-large4", 72, 6144, 204_800),
+    HY3_295B("hy_v3", 80, 4096, 120_832),
+    LAGUNA_XS_2("laguna", 40, 2048, 100_352);
 
     private static final int CONTEXT_LENGTH = 131_072;
 
@@ -65,13 +72,7 @@ enum WeightlessModel {
 
     /** Writes the shard that a worker would assemble for this span. */
     Shard writeShard(Path folder, Span span) throws IOException {
-        Path model = folder.resolve(name() + ".gguf");
-        if (!Files.exists(model)) {
-            Builder builder = describe();
-            builder.tokenizer();
-            write(builder.layout(), model);
-        }
-        try (GgufFile file = GgufFile.open(model)) {
+        try (GgufFile file = open(folder)) {
             GgufManifest manifest =
                     new ManifestBuilder(file.model(), "weightless", "")
                             .build(Collections.nCopies(file.tensors().size(), "0".repeat(64)));
@@ -81,6 +82,22 @@ enum WeightlessModel {
             write(ShardPlan.of(manifest, span, keyValues).layout(), shard);
             return new Shard(shard, span, ModelSizes.of(manifest).footprint());
         }
+    }
+
+    Cuts splitPoints(Path folder) throws IOException {
+        try (GgufFile file = open(folder)) {
+            return ModelSizes.of(file).splitPoints();
+        }
+    }
+
+    private GgufFile open(Path folder) throws IOException {
+        Path model = folder.resolve(name() + ".gguf");
+        if (!Files.exists(model)) {
+            Builder builder = describe();
+            builder.tokenizer();
+            write(builder.layout(), model);
+        }
+        return GgufFile.open(model);
     }
 
     /** Writes the whole model without a tokenizer, which llama.cpp is slow to load. */
@@ -104,6 +121,11 @@ enum WeightlessModel {
             case GEMMA4_31B -> builder.gemma4(32, 21_504);
             case GPT_OSS_20B -> builder.gptOss(32);
             case GPT_OSS_120B -> builder.gptOss(128);
+            case MUSE_GLIMMER_30B -> builder.museGlimmer();
+            case MUSE_SPARK_816B -> builder.museSpark();
+            case MISTRAL_LARGE_4 -> builder.mistralLarge4();
+            case HY3_295B -> builder.hy3();
+            case LAGUNA_XS_2 -> builder.laguna();
         }
         return builder;
     }
@@ -135,9 +157,7 @@ enum WeightlessModel {
             heads(heads, 128).key("attention.head_count_kv", kvHeads);
             key("feed_forward_length", feedForward);
             for (int i = 0; i < model.layers; i++) {
-                layer(i).norms(width, "attn_norm", "ffn_norm").feedForward("", feedForward);
-                attention(heads * 128, kvHeads * 128, heads * 128);
-                matrix("attn_v", width, kvHeads * 128).norms(128, "attn_q_norm", "attn_k_norm");
+                layer(i).normalizedAttention(heads, kvHeads, 128).feedForward("", feedForward);
             }
         }
 
@@ -219,6 +239,126 @@ enum WeightlessModel {
             }
         }
 
+        void museGlimmer() {
+            muse(32, 2, 128).key("feed_forward_length", 19_968);
+            for (int i = 0; i < model.layers; i++) {
+                layer(i).norms(width, "post_attention_norm").feedForward("", 19_968);
+            }
+        }
+
+        void museSpark() {
+            int latent = 4096;
+            muse(128, 16, 64).expertKeys(256, 8, 4096).key("moe_latent_size", latent);
+            key("expert_gating_func", 2)
+                    .fraction("expert_weights_scale", 1)
+                    .fraction("post_norm_epsilon", 1e-8);
+            metadata.flag("muse-spark.expert_weights_norm", true);
+            for (int i = 0; i < model.layers; i++) {
+                layer(i).norms(
+                                width,
+                                "attn_resid_alpha",
+                                "attn_resid_beta",
+                                "ffn_resid_alpha",
+                                "ffn_resid_beta");
+                matrix("ffn_latent_down", width, latent).matrix("ffn_latent_up", latent, width);
+                norms(latent, "ffn_pre_exp_norm", "ffn_post_exp_norm");
+                experts(256, latent, 4096).floats("exp_probs_b.bias", 256);
+            }
+        }
+
+        /** Every fourth layer, counted from the last, has full attention. */
+        private Builder muse(int heads, int kvHeads, int length) {
+            heads(heads, length)
+                    .key("attention.head_count_kv", kvHeads)
+                    .key("attention.sliding_window", 2048);
+            fraction("logit_scale", 0.2)
+                    .fraction("final_logit_softcapping", 20)
+                    .fraction("rope.freq_base_swa", 5e5);
+            for (int i = 0; i < model.layers; i++) {
+                layer(i).normalizedAttention(heads, kvHeads, length).norms(width, "post_ffw_norm");
+                matrix("attn_gate", width, heads * length);
+            }
+            return perLayer(
+                    "attention.sliding_window_pattern",
+                    i -> (model.layers - 1 - i) % 4 == 0 ? 0 : 1);
+        }
+
+        void mistralLarge4() {
+            IntUnaryOperator hasRope = i -> i % 4 == 3 ? 0 : 1;
+            IntUnaryOperator hasIndexer = i -> i > 16 && (i % 4 == 1 || i % 4 == 2) ? 0 : 1;
+            IntUnaryOperator kvSource = i -> i > 35 && i % 4 == 3 ? 35 : i;
+            heads(64, 576).key("attention.value_length", 512).key("attention.head_count_kv", 1);
+            key("attention.key_length_mla", 128).key("attention.value_length_mla", 128);
+            key("attention.kv_lora_rank", 512)
+                    .key("rope.dimension_count", 64)
+                    .floats("rope_freqs.weight", 32);
+            key("attention.indexer.head_count", 32).key("attention.indexer.key_length", 128);
+            key("attention.indexer.top_k", 2048).fraction("attention.layer_norm_epsilon", 1e-6);
+            perLayer("attention.rope_pattern", hasRope)
+                    .perLayer("attention.indexer.types", hasIndexer);
+            perLayer("attention.kv_source_map", kvSource).key("expert_gating_func", 1);
+            sharedExpertLayers(24_576, 128, 4, 6144);
+            for (int i = 0; i < model.layers; i++) {
+                int rope = 64 * hasRope.applyAsInt(i);
+                layer(i).norms(width, "attn_norm", "ffn_norm").weightAndBias("attn_ssmax", 64);
+                matrix("attn_q", width, 8192).matrix("attn_output", 8192, width);
+                matrix("attn_k_b", 128 - rope, 512, 64).matrix("attn_v_b", 512, 128, 64);
+                if (kvSource.applyAsInt(i) == i) {
+                    matrix("attn_kv_a_mqa", width, 512 + rope).norms(512, "attn_kv_a_norm");
+                }
+                if (hasIndexer.applyAsInt(i) == 1) {
+                    weightAndBias("indexer.q_norm", width).weightAndBias("indexer.k_norm", 128);
+                    matrix("indexer.attn_q_b", width, 4096).matrix("indexer.attn_k", width, 128);
+                    matrix("indexer.proj", width, 32).weightAndBias("indexer.ssmax", 32);
+                }
+            }
+        }
+
+        void hy3() {
+            heads(64, 128)
+                    .key("attention.head_count_kv", 8)
+                    .sharedExpertLayers(13_312, 192, 8, 1536);
+            for (int i = 0; i < model.layers; i++) {
+                layer(i).normalizedAttention(64, 8, 128);
+                if (i > 0) {
+                    floats("exp_probs_b", 192);
+                }
+            }
+        }
+
+        void laguna() {
+            IntUnaryOperator heads = i -> i % 4 == 0 ? 48 : 64;
+            heads(48, 128)
+                    .perLayer("attention.head_count", heads)
+                    .key("attention.head_count_kv", 8);
+            key("rope.dimension_count", 64).key("rope.dimension_count_swa", 128);
+            key("attention.sliding_window", 512).sharedExpertLayers(8192, 256, 8, 512);
+            for (int i = 0; i < model.layers; i++) {
+                layer(i).normalizedAttention(heads.applyAsInt(i), 8, 128)
+                        .matrix("attn_gate", width, heads.applyAsInt(i));
+                if (i > 0) {
+                    floats("exp_probs_b.bias", 256);
+                }
+            }
+        }
+
+        /** One dense layer, and then layers with routed experts and a shared one. */
+        private void sharedExpertLayers(int denseLength, int experts, int used, int length) {
+            expertKeys(experts, used, length).key("feed_forward_length", denseLength);
+            key("leading_dense_block_count", 1).key("expert_shared_count", 1);
+            layer(0).feedForward("", denseLength);
+            for (int i = 1; i < model.layers; i++) {
+                layer(i).experts(experts, length).feedForward("_shexp", length);
+            }
+        }
+
+        /** A layer's norms, and its attention with normalized queries and keys. */
+        private Builder normalizedAttention(int heads, int kvHeads, int length) {
+            norms(width, "attn_norm", "ffn_norm").norms(length, "attn_q_norm", "attn_k_norm");
+            attention(heads * length, kvHeads * length, heads * length);
+            return matrix("attn_v", width, kvHeads * length);
+        }
+
         void tokenizer() {
             List<MetadataValue> tokens = new ArrayList<>();
             for (int id = 0; id < model.vocabulary; id++) {
@@ -236,6 +376,21 @@ enum WeightlessModel {
         private Builder key(String name, int value) {
             metadata.u32(model.architecture + "." + name, value);
             return this;
+        }
+
+        private Builder fraction(String name, double value) {
+            metadata.f32(model.architecture + "." + name, value);
+            return this;
+        }
+
+        private Builder perLayer(String name, IntUnaryOperator value) {
+            metadata.u32s(
+                    model.architecture + "." + name, IntStream.range(0, model.layers).map(value));
+            return this;
+        }
+
+        private Builder weightAndBias(String name, int length) {
+            return norms(length, name).floats(name + ".bias", length);
         }
 
         private Builder heads(int count, int length) {
@@ -264,9 +419,13 @@ enum WeightlessModel {
         }
 
         private Builder experts(int count, int length) {
-            matrix("ffn_gate_exps", width, length, count);
-            matrix("ffn_up_exps", width, length, count);
-            matrix("ffn_down_exps", length, width, count);
+            return experts(count, width, length);
+        }
+
+        private Builder experts(int count, int inputs, int length) {
+            matrix("ffn_gate_exps", inputs, length, count);
+            matrix("ffn_up_exps", inputs, length, count);
+            matrix("ffn_down_exps", length, inputs, count);
             return floats("ffn_gate_inp.weight", width, count);
         }
 

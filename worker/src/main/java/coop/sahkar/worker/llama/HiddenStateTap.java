@@ -157,7 +157,7 @@ final class HiddenStateTap {
                 if (isQuery) {
                     return true;
                 }
-                layers.capture(tensor);
+                layers.capture(tensor, injector.keys());
             }
             if (!armed || !(streamsRead ? streamWeights : target).matchesAt(tensor + nameOffset)) {
                 return !isQuery;
@@ -173,7 +173,10 @@ final class HiddenStateTap {
     }
 
     private void capture(long tensor) {
-        if (streamRows == null) {
+        ForwardedKeys keys = injector.keys();
+        if (keys != null && stopsGraph) {
+            keys.join(tensor, hidden());
+        } else if (streamRows == null) {
             read(calls, tensor, hidden());
         } else if (streamsRead) {
             streamRows.readWeights(tensor, hidden());

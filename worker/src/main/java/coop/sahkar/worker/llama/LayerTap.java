@@ -85,8 +85,14 @@ final class LayerTap {
     }
 
     /** Reads the computed tensor whose name {@link #matches}. */
-    void capture(long tensor) {
-        if (streamRows == null) {
+    void capture(long tensor, @Nullable ForwardedKeys keys) {
+        if (keys != null) {
+            try (Arena arena = Arena.ofConfined()) {
+                MemorySegment output = arena.allocate(keys.rowsBytes(), Float.BYTES);
+                keys.join(tensor, output);
+                deliver(output);
+            }
+        } else if (streamRows == null) {
             try (Arena arena = Arena.ofConfined()) {
                 MemorySegment output = arena.allocate(calls.tensorBytes(tensor), Float.BYTES);
                 HiddenStateTap.read(calls, tensor, output);

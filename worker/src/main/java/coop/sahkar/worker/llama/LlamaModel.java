@@ -224,7 +224,17 @@ public final class LlamaModel implements AutoCloseable {
 
     /** Floats per row that this shard exchanges with other stages. */
     int rowWidth() {
-        return width() * count("sahkar.row_vectors");
+        return width() * rowVectors() + forwardedKeyLength();
+    }
+
+    /** The vectors of the model's width in such a row. */
+    int rowVectors() {
+        return count("sahkar.row_vectors");
+    }
+
+    /** The floats after those vectors; see {@link ForwardedKeys}. */
+    int forwardedKeyLength() {
+        return metadata(ForwardedKeys.LENGTH_KEY).map(Integer::parseInt).orElse(0);
     }
 
     /** The residual streams between two layers. */

@@ -86,7 +86,7 @@ public final class LlamaStage implements Stage {
         int vocabulary = span.isHead() || tail ? model.vocabulary().size() : 0;
         separateCaches = model.needsSeparateCaches();
         StreamRows streamRows =
-                model.rowWidth() > model.residualStreams() * model.width()
+                model.rowVectors() > model.residualStreams()
                         ? new StreamRows(
                                 library.contexts(),
                                 model.width(),
@@ -94,7 +94,12 @@ public final class LlamaStage implements Stage {
                                 options.maxRows(),
                                 arena)
                         : null;
-        injector = HiddenStateInjector.of(model, span.isHead(), streamRows);
+        injector =
+                new HiddenStateInjector(
+                        model,
+                        span.isHead(),
+                        streamRows,
+                        ForwardedKeys.of(model, options.maxRows(), arena));
         tap = newTap(tail, (long) options.maxRows() * model.rowWidth() * Float.BYTES, streamRows);
         StageOutput output =
                 tail
@@ -322,12 +327,12 @@ public final class LlamaStage implements Stage {
         if (mtp != null) {
             mtp.beforeBatch();
         }
-        MemorySegment nativeBatch = batch.fill(rows, embeddings, sequence -> images[sequence]);
+        MemorySegment input = injector.expect(rows, shape.width(), embeddings);
+        MemorySegment nativeBatch = batch.fill(rows, input, sequence -> images[sequence]);
         long hiddenBytes =
                 (long) rowsToCapture(rows)
                         * (shape.isTail() ? model.width() : shape.width())
                         * Float.BYTES;
-        injector.expect(rows, shape.width());
         int code = decode(nativeBatch, hiddenBytes);
         for (int i = 0; i < MAX_COMPACTIONS && mayFitAfterCompaction(code, rows.count()); i++) {
             if (!library.abi().compact(context)) {

@@ -41,6 +41,7 @@ public final class ChatTemplate {
     private final String eosText;
     private final @Nullable ToolSupport tools;
     private final Optional<ReasoningTags> reasoningTags;
+    private final ReasoningEfforts efforts;
 
     /**
      * Whether message content is passed as a list of parts, as some vision model templates expect.
@@ -59,10 +60,16 @@ public final class ChatTemplate {
         this.bosText = bos;
         this.eosText = eos;
         this.tools = null;
+        this.efforts = ReasoningEfforts.ANY;
         this.contentAsParts = false;
     }
 
-    private ChatTemplate(ChatTemplate base, @Nullable ToolSupport tools, boolean contentAsParts) {
+    private ChatTemplate(
+            ChatTemplate base,
+            @Nullable ToolSupport tools,
+            boolean contentAsParts,
+            ReasoningEfforts efforts) {
+        this.efforts = efforts;
         this.reasoningTags = base.reasoningTags;
         this.template = base.template;
         this.unusableMessage = base.unusableMessage;
@@ -116,14 +123,16 @@ public final class ChatTemplate {
                             bosText,
                             eosText,
                             ReasoningTags.fromTemplateSource(effectiveSource));
-            ChatTemplate withParts = new ChatTemplate(plain, null, true);
+            ChatTemplate withParts = new ChatTemplate(plain, null, true, ReasoningEfforts.ANY);
             ChatTemplate template =
                     !plain.rendersUserContent() && withParts.rendersUserContent()
                             ? withParts
                             : plain;
-            return effectiveSource.contains("tool")
-                    ? new ChatTemplate(template, ToolProbe.of(template), template.contentAsParts)
-                    : template;
+            return new ChatTemplate(
+                    template,
+                    effectiveSource.contains("tool") ? ToolProbe.of(template) : null,
+                    template.contentAsParts,
+                    ReasoningEfforts.probe(effectiveSource, template::rendersWith));
         } catch (TemplateException e) {
             return unusableTemplate(e.problem(), bosText, eosText);
         }
@@ -132,6 +141,10 @@ public final class ChatTemplate {
     private boolean rendersUserContent() {
         return render(List.of(PROBE), true, PROBE_TIME) instanceof Rendered(String text, _, _)
                 && text.contains(PROBE.content());
+    }
+
+    private boolean rendersWith(Map<String, Object> values) {
+        return render(List.of(PROBE), List.of(), true, PROBE_TIME, values) instanceof Rendered;
     }
 
     private static ChatTemplate unusableTemplate(String reason, String bosText, String eosText) {
@@ -286,14 +299,16 @@ public final class ChatTemplate {
         if (template == null) {
             return new Refused(problem(unusableMessage), TemplateException.Kind.SYNTAX);
         }
-        Map<String, @Nullable Object> variables = new HashMap<>(values);
+        Map<String, @Nullable Object> variables = new HashMap<>(efforts.adapt(values));
         variables.put(
                 "tools", templateTools.isEmpty() ? null : TemplateValues.tools(templateTools));
         variables.put("documents", null);
-        if (values.get("enable_thinking") instanceof Boolean enabled
-                && reasoningTags.equals(Optional.of(ReasoningTags.MINIMAX_M3))) {
-            // Other templates have a variable of this name with other values.
-            variables.putIfAbsent("thinking_mode", enabled ? "enabled" : "disabled");
+        if (values.get("enable_thinking") instanceof Boolean enabled) {
+            variables.putIfAbsent("disable_reasoning", !enabled); // Muse Spark
+            if (reasoningTags.equals(Optional.of(ReasoningTags.MINIMAX_M3))) {
+                // Other templates have a variable of this name with other values.
+                variables.putIfAbsent("thinking_mode", enabled ? "enabled" : "disabled");
+            }
         }
         variables.put("add_generation_prompt", addGenerationPrompt);
         variables.put("bos_token", bosText);

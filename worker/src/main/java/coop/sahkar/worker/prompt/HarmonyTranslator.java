@@ -165,7 +165,11 @@ final class HarmonyTranslator implements Detokenizer {
         boolean analysis = channel.lookingAt() && channel.group(1).equals("analysis");
         Matcher recipient = RECIPIENT.matcher(header);
         String name = recipient.find() ? recipient.group(2) : "user";
-        boolean toClient = name.equals("user") || name.equals("assistant");
+        // Muse Spark addresses what it tells the user before a call to "commentary".
+        boolean toClient =
+                name.equals("user")
+                        || name.equals("assistant")
+                        || (name.equals("commentary") && !tools.contains(name));
         if (!toClient && (recipient.group(1) != null || tools.contains(name))) {
             tool = name;
             startContent(State.BEFORE_ARGUMENTS);

@@ -29,11 +29,15 @@ public record ReasoningTags(String begin, String end, String contentHeader, Bloc
             new ReasoningTags(
                     "<|open|>think<|sep|>", "<|close|>think<|sep|>", KimiSections.CONTENT_BEGIN);
 
+    private static final ReasoningTags HY3 =
+            new ReasoningTags("<think:opensource>", "</think:opensource>");
+
     private static final List<ReasoningTags> KNOWN =
             List.of(
                     new ReasoningTags("<think>", "</think>"),
                     new ReasoningTags("<seed:think>", "</seed:think>"),
                     MINIMAX_M3,
+                    HY3,
                     new ReasoningTags("[THINK]", "[/THINK]"),
                     GEMMA,
                     new ReasoningTags("<|START_THINKING|>", "<|END_THINKING|>"),
@@ -76,7 +80,10 @@ public record ReasoningTags(String begin, String end, String contentHeader, Bloc
 
     /** Detects the tags in a chat template's source. */
     static Optional<ReasoningTags> fromTemplateSource(String template) {
-        // Kimi K3's template assembles its tags.
+        // The templates of Hy3 and Kimi K3 assemble their tags.
+        if (template.contains("</think{}>") && template.contains(":opensource")) {
+            return Optional.of(HY3);
+        }
         if (template.contains("<|close|>") && template.contains("<|sep|>")) {
             return Optional.of(KIMI_K3);
         }

@@ -13,8 +13,8 @@ import java.util.stream.Stream;
  * The model-specific formats of tool calls, which {@link ToolCallTranslator} parses.
  *
  * <p>Each part is a regular expression in which a space stands for optional whitespace, {@code
- * NAME} for a tool name, {@code @} for the tag prefix that some model families use, and {@code NS}
- * for the token that precedes each tag of MiniMax M3.
+ * NAME} for a tool name, {@code @} for the tag prefix that some model families use, {@code ~} for
+ * the tag suffix of Hy3, and {@code NS} for the token that precedes each tag of MiniMax M3.
  */
 @SuppressWarnings("ImmutableEnumChecker") // List.of is immutable
 enum ToolCallFormat {
@@ -42,6 +42,19 @@ enum ToolCallFormat {
             " <arg_key>([^<\\n]{1,128})</arg_key> <arg_value>",
             "</arg_value>(?= <(?:arg_key|/tool_call)>)",
             " </tool_call>"),
+    /** Hy3: the same after a separator, in a list of calls. */
+    HUNYUAN(
+            Arguments.VALUES,
+            "<tool_sep> <tool_calls:opensource> </tool_calls:opensource> <tool_call:opensource>"
+                    + " </tool_call:opensource> <tool_sep:opensource> <arg_key:opensource>"
+                    + " </arg_key:opensource> <arg_value:opensource> </arg_value:opensource>",
+            "(?:<tool_calls~> )?<tool_call~> ",
+            "(NAME) <tool_sep~>",
+            "",
+            " (?:</tool_calls~>)?",
+            " <arg_key~>([^<\\n]{1,128})</arg_key~> <arg_value~>",
+            "</arg_value~>(?= <(?:arg_key|/tool_call)~>)",
+            " </tool_call~>"),
     /** DeepSeek since V3.2 and MiniMax: names are attributes of tags. */
     INVOCATIONS(
             Arguments.VALUES,
@@ -230,6 +243,7 @@ enum ToolCallFormat {
     private static Pattern pattern(String part) {
         String regex =
                 part.replace(" ", "\\s{0,16}")
+                        .replace("~", "(?::opensource)?")
                         .replace("NAME", Limits.TOOL_NAME)
                         .replace("@", "(?:｜DSML｜ ?|minimax:|atem:)?")
                         .replace("NS", Pattern.quote(XmlArgumentParser.NAMESPACE));

@@ -10,6 +10,7 @@ import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.ModelSizes;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.GenericModel;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -53,7 +54,7 @@ class CacheOperationsTest {
     @TempDir private Path folder;
 
     static Stream<Architecture> architectures() {
-        return Stream.of(Architecture.values())
+        return GenericModel.described()
                 .filter(architecture -> architecture.oldestRelease() == LlamaRelease.V0_9)
                 .filter(_ -> TestModels.preferred().isAtLeast(LlamaRelease.V0_9));
     }
@@ -124,6 +125,14 @@ class CacheOperationsTest {
             Span all = stage.shape().span();
             int caches = architecture.needsSeparateCaches() ? stage.shape().maxSequences() : 1;
             long planned = plan.kvBytesPerPosition().sum(all) / caches;
+            if (architecture == Architecture.MISTRAL_LARGE4) {
+                // Two layers read another's cache, and have their own only after a split.
+                long keyLength =
+                        file.metadata()
+                                .integer("mistral-large4.attention.key_length")
+                                .orElseThrow();
+                planned -= 2 * keyLength * Short.BYTES;
+            }
             long perPosition = (saved[1] - saved[0]) / step;
             long fixed = saved[0] - step * perPosition;
 

@@ -15,6 +15,7 @@ import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.TensorSource;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
+import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.stage.BatchInput;
@@ -67,12 +68,17 @@ class ImageShardsTest {
         return TestModels.currentLibraries()
                 .flatMap(library ->
                         Stream.of(
-                                Arguments.of(library, Architecture.LLAMA, 0, true),
-                                Arguments.of(library, Architecture.MISTRAL3, 0, true),
-                                Arguments.of(library, Architecture.GEMMA3, 0, false),
-                                Arguments.of(library, Architecture.GEMMA4, 0, false),
-                                Arguments.of(library, Architecture.QWEN3VL, COLUMNS, true),
-                                Arguments.of(library, Architecture.QWEN35, COLUMNS, true)));
+                                        Arguments.of(library, Architecture.LLAMA, 0, true),
+                                        Arguments.of(library, Architecture.MISTRAL3, 0, true),
+                                        Arguments.of(library, Architecture.GEMMA3, 0, false),
+                                        Arguments.of(library, Architecture.GEMMA4, 0, false),
+                                        Arguments.of(library, Architecture.QWEN3VL, COLUMNS, true),
+                                        Arguments.of(library, Architecture.QWEN35, COLUMNS, true),
+                                        Arguments.of(library, Architecture.MUSE_GLIMMER, 0, true),
+                                        Arguments.of(library, Architecture.MISTRAL_LARGE4, 0, true))
+                                .filter(one ->
+                                        library.isAtLeast(
+                                                ((Architecture) one.get()[1]).oldestRelease())));
     }
 
     @AfterEach
@@ -166,10 +172,11 @@ class ImageShardsTest {
                     ManifestBuilder.addProjector(
                             ManifestBuilder.build(file, "random", 1, ProgressListener.NONE),
                             new Projector(1, "0".repeat(64), "", 0, !tile.causal()));
-            int step = Math.max(4, manifest.granularity());
-            for (int first = 0; first < manifest.blockCount(); first += step) {
-                Span span = new Span(first, first + step);
-                Path shard = folder.resolve(first + ".gguf");
+            Cuts cuts = manifest.splitPoints();
+            int stages = Math.min(3, cuts.units());
+            for (int i = 0; i < stages; i++) {
+                Span span = cuts.span(i * cuts.units() / stages, (i + 1) * cuts.units() / stages);
+                Path shard = folder.resolve(i + ".gguf");
                 ShardAssembler.assemble(
                         ShardPlan.of(manifest, span, file.metadata()),
                         TensorSource.of(file),

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assumptions.assumeFalse;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.GenericModel;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.testing.StricterInCampaign;
 import coop.sahkar.testing.SystemStage;
@@ -49,7 +50,7 @@ class KvRollbackTest {
     static Stream<Arguments> architectures() {
         return TestModels.currentLibraries()
                 .flatMap(library ->
-                        Stream.of(Architecture.values())
+                        GenericModel.described()
                                 .filter(one -> library.isAtLeast(one.oldestRelease()))
                                 .map(one -> Arguments.of(library, one)));
     }

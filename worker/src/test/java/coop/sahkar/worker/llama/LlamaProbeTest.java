@@ -18,6 +18,7 @@ import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.TensorSource;
 import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.GenericModel;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Fingerprints;
@@ -69,6 +70,7 @@ class LlamaProbeTest {
                     Architecture.NEMOTRON_H,
                     Architecture.DEEPSEEK4,
                     Architecture.DEEPSEEK41,
+                    Architecture.MISTRAL_LARGE4,
                     Architecture.WHOLE);
 
     private static final Map<String, List<Double>> DIFFERENCES = new TreeMap<>();
@@ -119,7 +121,7 @@ class LlamaProbeTest {
                         : List.of(TensorType.Q4_K);
         return types.stream()
                 .flatMap(type ->
-                        Arrays.stream(Architecture.values())
+                        GenericModel.described()
                                 .filter(one ->
                                         isChosen(one)
                                                 && TestModels.preferred()

@@ -15,6 +15,7 @@ import coop.sahkar.model.gguf.ShardAssembler;
 import coop.sahkar.model.gguf.ShardPlan;
 import coop.sahkar.model.gguf.TensorSource;
 import coop.sahkar.model.gguf.TensorType;
+import coop.sahkar.model.gguf.synthetic.GenericModel;
 import coop.sahkar.model.gguf.synthetic.RandomModel;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
@@ -67,6 +68,11 @@ class ShardExactnessTest {
     /** The sampling stride, at which each model is tested with one of the tensor types. */
     private static final int DEFAULT_ONE_OF = TYPES.size();
 
+    private static final List<String> NAMED =
+            Stream.of(System.getProperty("sahkar.test.architectures", "").split(",", -1))
+                    .filter(name -> !name.isEmpty())
+                    .toList();
+
     private static final int ONE_OF = Integer.getInteger("sahkar.test.oneOf", DEFAULT_ONE_OF);
 
     /**
@@ -90,18 +96,10 @@ class ShardExactnessTest {
      * campaign, or when {@code sahkar.test.architectures} is set.
      */
     private static Stream<Arguments> models(boolean common) {
-        List<String> named =
-                List.of(System.getProperty("sahkar.test.architectures", "").split(","));
         List<RandomModel> all =
-                allModels().stream()
-                        .filter(one ->
-                                named.getFirst().isEmpty()
-                                        || named.contains("all")
-                                        || named.contains(one.architecture().id()))
-                        .toList();
-        assertThat(all).as("models of the architectures %s", named).isNotEmpty();
+                allModels().stream().filter(one -> isSelected(one.architecture())).toList();
         List<RandomModel> models =
-                Boolean.getBoolean("sahkar.campaign") || !named.getFirst().isEmpty()
+                Boolean.getBoolean("sahkar.campaign") || !NAMED.isEmpty()
                         ? all
                         : sample(all, ONE_OF);
         return TestModels.libraries()
@@ -110,6 +108,33 @@ class ShardExactnessTest {
                                 .filter(model ->
                                         TestModels.isCommon(model.architecture()) == common)
                                 .map(model -> Arguments.of(library, model)));
+    }
+
+    private static boolean isSelected(Architecture architecture) {
+        assertThat(NAMED)
+                .as("names with a row in Architecture")
+                .allMatch(name ->
+                        name.equals("all")
+                                || Stream.of(Architecture.values())
+                                        .anyMatch(row -> row.id().equals(name)));
+        return NAMED.isEmpty() || NAMED.contains("all") || NAMED.contains(architecture.id());
+    }
+
+    /**
+     * The rows without a hand-written random model, and one with, so that this path always runs.
+     */
+    static Stream<Arguments> genericModels() {
+        return Stream.of(Architecture.values())
+                .filter(one ->
+                        isSelected(one) && TestModels.preferred().isAtLeast(LlamaRelease.V0_9))
+                .filter(one -> !GenericModel.isDescribed(one) || one == Architecture.LAGUNA)
+                .flatMap(one ->
+                        (NAMED.isEmpty() ? Stream.of(TensorType.Q4_K) : TYPES.stream())
+                                .map(type -> Arguments.of(one, type)));
+    }
+
+    static Stream<Path> namedFile() {
+        return Stream.ofNullable(System.getProperty("sahkar.test.gguf")).map(Path::of);
     }
 
     static Stream<Arguments> commonModels() {
@@ -141,7 +166,7 @@ class ShardExactnessTest {
         assertThat(supported(LlamaRelease.V0_9, models))
                 .containsExactlyElementsOf(models)
                 .extracting(RandomModel::architecture)
-                .containsOnly(Architecture.values());
+                .hasSameElementsAs(GenericModel.described().toList());
         assertThat(supported(LlamaRelease.B4916, models))
                 .extracting(model -> model.architecture().id())
                 .containsOnly(
@@ -162,7 +187,7 @@ class ShardExactnessTest {
         List<RandomModel> models = new ArrayList<>();
         long seed = 1;
         for (TensorType type : TYPES) {
-            for (Architecture architecture : Architecture.values()) {
+            for (Architecture architecture : GenericModel.described().toList()) {
                 models.add(RandomModel.small(architecture, type, seed++));
             }
             models.add(RandomModel.small(Architecture.LLAMA, type, seed++).withExperts(4, 2));
@@ -196,27 +221,66 @@ class ShardExactnessTest {
             throws Exception {
         Path path = folder.resolve("model.gguf");
         random.write(path, ProgressListener.NONE);
+        assertChainsAreExact(
+                library,
+                path,
+                random.architecture().isSplittable() && random.blocks() != SMALL_GEMMA4_BLOCKS);
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("genericModels")
+    @SystemStage
+    void chainsOfAGenericModelAreExact(Architecture architecture, TensorType type)
+            throws Exception {
+        Path header = folder.resolve("header.gguf");
+        Path path = folder.resolve("model.gguf");
+        GenericModel.write(architecture, List.of(), type, header);
+        GenericModel.write(
+                architecture, LoaderTensors.of(TestModels.preferred(), header), type, path);
+        assertChainsAreExact(TestModels.preferred(), path, true);
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("namedFile")
+    void chainsOfANamedFileAreExact(Path path) throws Exception {
+        assertChainsAreExact(TestModels.preferred(), path, true);
+    }
+
+    /** Without a list, llama.cpp counts the sliding-window layers from a shard's first one. */
+    @Test
+    @SystemStage
+    void aPeriodicWindowPatternSurvivesSplitting() throws Exception {
+        Path listed = folder.resolve("listed.gguf");
+        RandomModel random = RandomModel.small(Architecture.MUSE_GLIMMER, TensorType.Q8_0, 1);
+        random.write(listed, ProgressListener.NONE);
+        Path periodic =
+                new EditedModel(listed)
+                        .keys(keys -> keys.u32("muse-glimmer.attention.sliding_window_pattern", 4))
+                        .write(folder.resolve("periodic.gguf"));
+        assertEditMattersAndSurvivesSplitting(listed, periodic, random.vocabulary());
+    }
+
+    private void assertChainsAreExact(LlamaLibrary library, Path path, boolean mustSplit)
+            throws Exception {
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
             GgufManifest manifest = ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest)) {
-                whole = unsharded.run(random.vocabulary());
+                whole = unsharded.run(manifest.vocabulary());
             }
             assertThat(whole).hasSize(2 * SEQUENCES * (PREFILL + DECODE) + DECODE);
-            int maxSpans = Math.min(maxSpans(manifest), MAX_STAGES);
-            assertThat(
-                            maxSpans > 1
-                                    || !random.architecture().isSplittable()
-                                    || random.blocks() == SMALL_GEMMA4_BLOCKS)
-                    .as("is split")
-                    .isTrue();
+            // Irregular split points differ from each other, so each of them is tested.
+            boolean irregular = manifest.granularity() == manifest.blockCount();
+            int maxSpans =
+                    irregular ? maxSpans(manifest) : Math.min(maxSpans(manifest), MAX_STAGES);
+            assertThat(maxSpans > 1 || !mustSplit).as("is split").isTrue();
             for (int stages :
                     new TreeSet<>(
                             List.of(1, Math.min(2, maxSpans), Math.min(3, maxSpans), maxSpans))) {
                 List<Path> shards = writeShards(file, manifest, stages);
                 try (Chain chain = Chain.of(arena, library, shards, manifest)) {
-                    assertSameBits(chain.run(random.vocabulary()), whole, stages);
+                    assertSameBits(chain.run(manifest.vocabulary()), whole, stages);
                 }
             }
         }

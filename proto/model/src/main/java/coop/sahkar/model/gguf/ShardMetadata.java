@@ -3,6 +3,7 @@ package coop.sahkar.model.gguf;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.IntPredicate;
@@ -48,7 +49,7 @@ final class ShardMetadata {
                     "expert_feed_forward_length",
                     "expert_used_count",
                     SlidingWindows.PATTERN_KEY,
-                    "attention.rope_pattern",
+                    SplitPoints.ROPE_PATTERN_KEY,
                     "attention.recurrent_layers",
                     "swiglu_clamp_exp",
                     "swiglu_clamp_shexp",
@@ -175,14 +176,11 @@ final class ShardMetadata {
                     IntStream.range(span.first(), span.end() + mtpBlocks)
                             .map(layer -> slides.test(layer) ? 1 : 0));
         }
-        SparseAttention sparse = new SparseAttention(keys);
         if (keys.has(SparseAttention.KV_SOURCE_MAP_KEY)) {
-            builder.u32s(
-                    prefix + SparseAttention.KV_SOURCE_MAP_KEY,
-                    IntStream.range(span.first(), span.end())
-                            .map(layer -> renumbered(sparse.kvSource(layer))));
+            putSharedKv(builder, keys);
         }
         if (architecture == Architecture.GLM_DSA) {
+            SparseAttention sparse = new SparseAttention(keys);
             builder.u32s(
                     prefix + SparseAttention.INDEXER_TYPES_KEY,
                     IntStream.range(span.first(), span.end())
@@ -205,6 +203,28 @@ final class ShardMetadata {
         if (keys.vectorsPerRow() > 1 && span.length() < manifest.blockCount()) {
             builder.u32(ROW_VECTORS_KEY, keys.vectorsPerRow());
         }
+    }
+
+    /**
+     * Renumbers the layers whose caches others read, and names the ends of a {@link ForwardedKv}.
+     */
+    private void putSharedKv(MetadataBuilder builder, Hyperparameters keys) {
+        Optional<ForwardedKv> forwarded = ForwardedKv.of(keys, manifest.blockCount());
+        int receiver = renumbered(forwarded.map(kv -> kv.receiver(span).orElse(-1)).orElse(-1));
+        SparseAttention sparse = new SparseAttention(keys);
+        builder.u32s(
+                prefix + SparseAttention.KV_SOURCE_MAP_KEY,
+                IntStream.range(span.first(), span.end())
+                        .mapToLong(sparse::kvSource)
+                        .mapToInt(layer -> layer < span.first() ? receiver : renumbered(layer)));
+        forwarded.ifPresent(kv -> {
+            builder.u32(ForwardedKv.LENGTH_KEY, keys.get("attention.key_length"));
+            if (span.contains(kv.source())) {
+                builder.u32(ForwardedKv.SOURCE_KEY, renumbered(kv.source()));
+            } else if (receiver >= 0) {
+                builder.u32(ForwardedKv.RECEIVER_KEY, receiver);
+            }
+        });
     }
 
     /** A layer's index in the shard; -1 if another shard has it. */

@@ -178,6 +178,7 @@ public final class ShardPlan {
                     selected.add(new ShardTensor.Copy(tensor, name));
                 }
             }
+            selected.addAll(ForwardedKv.placeholders(manifest, span));
             return selected;
         }
 

@@ -69,9 +69,8 @@ final class SparseAttention {
         long bytes =
                 switch (keys.architecture()) {
                     case DEEPSEEK32 -> denseBytes + indexer;
-                    case GLM_DSA, MISTRAL_LARGE4 ->
-                            (kvSource(layer) == layer ? denseBytes : 0)
-                                    + (ownsIndexer(layer) ? indexer : 0);
+                    // Any layer that reads a ForwardedKv may need its own copy in a shard.
+                    case GLM_DSA, MISTRAL_LARGE4 -> denseBytes + (ownsIndexer(layer) ? indexer : 0);
                     // A key, a gate and a pooled key.
                     case GLM5_NEXT -> denseBytes + (ownsIndexer(layer) ? 3 * indexer : 0);
                     case QWEN4EXP -> denseBytes + 2 * indexer;

@@ -17,6 +17,9 @@ final class SplitPoints {
     /** The layers that add embeddings of the last few tokens. */
     static final String NGRAM_LAYERS_KEY = "ple.layers";
 
+    /** Which layers use RoPE. */
+    static final String ROPE_PATTERN_KEY = "attention.rope_pattern";
+
     private final Hyperparameters keys;
     private final SparseAttention sparse;
     private final int blocks;
@@ -53,10 +56,7 @@ final class SplitPoints {
         }
         return switch (keys.architecture()) {
             case GLM_DSA -> sparse.ownsIndexer(layer);
-            case MISTRAL_LARGE4 ->
-                    sparse.ownsIndexer(layer)
-                            && IntStream.range(layer, blocks)
-                                    .allMatch(reader -> sparse.kvSource(reader) >= layer);
+            case MISTRAL_LARGE4 -> sparse.ownsIndexer(layer) && !separatesSharedKv(layer);
             // llama.cpp v0.9 takes the RoPE length of full attention from the first layer.
             case LAGUNA ->
                     !SlidingWindows.isUsed(keys) || !SlidingWindows.slidingLayers(keys).test(layer);
@@ -73,11 +73,23 @@ final class SplitPoints {
         };
     }
 
+    /** True if a shard from this layer on would read a cache whose keys it does not get. */
+    private boolean separatesSharedKv(int first) {
+        int forwarded = ForwardedKv.of(keys, blocks).map(ForwardedKv::source).orElse(-1);
+        return IntStream.range(first, blocks)
+                .mapToLong(sparse::kvSource)
+                .anyMatch(source -> source < first && source != forwarded);
+    }
+
     /** False if the layers lack a kind of layer without which llama.cpp aborts. */
     private boolean loads(int first, int end) {
         List<IntPredicate> required =
                 switch (keys.architecture()) {
                     case GLM5_NEXT, QWEN4EXP -> List.of(attention, attention.negate());
+                    case MISTRAL_LARGE4 ->
+                            List.of(layer ->
+                                    !keys.has(ROPE_PATTERN_KEY)
+                                            || keys.ofLayer(ROPE_PATTERN_KEY, layer) != 0);
                     case DEEPSEEK4 -> List.of(sparse::hasCompressedIndexer);
                     case DEEPSEEK41 -> List.of(this::isKvSource);
                     case MINIMAX_M3 ->
