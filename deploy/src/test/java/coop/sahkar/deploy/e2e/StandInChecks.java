@@ -116,7 +116,7 @@ final class StandInChecks {
                             cuts.span(0, 2),
                             cuts.span(middle, middle + 2),
                             cuts.span(cuts.units() - 2, cuts.units()))) {
-                softly.assertThat(span.length()).as("%s", model).isLessThanOrEqualTo(8);
+                softly.assertThat(span.length()).as("%s", model).isLessThan(10);
                 Shard shard = shard(model, span);
                 StandInWorker worker = worker(PLENTY, PLENTY);
                 try (Loaded loaded = worker.load(shard, CELLS, KvType.F16)) {

@@ -127,7 +127,7 @@ class ShardExactnessTest {
         return Stream.of(Architecture.values())
                 .filter(one ->
                         isSelected(one) && TestModels.preferred().isAtLeast(LlamaRelease.V0_9))
-                .filter(one -> !GenericModel.isDescribed(one) || one == Architecture.LAGUNA)
+                .filter(one -> !GenericModel.isDescribed(one) || one == Architecture.QWEN3MOE)
                 .flatMap(one ->
                         (NAMED.isEmpty() ? Stream.of(TensorType.Q4_K) : TYPES.stream())
                                 .map(type -> Arguments.of(one, type)));
@@ -232,11 +232,13 @@ class ShardExactnessTest {
     @SystemStage
     void chainsOfAGenericModelAreExact(Architecture architecture, TensorType type)
             throws Exception {
-        Path header = folder.resolve("header.gguf");
         Path path = folder.resolve("model.gguf");
-        GenericModel.write(architecture, List.of(), type, header);
+        Path scratch = folder.resolve("weightless.gguf");
         GenericModel.write(
-                architecture, LoaderTensors.of(TestModels.preferred(), header), type, path);
+                architecture,
+                LoaderTensors.of(TestModels.preferred(), architecture, scratch),
+                type,
+                path);
         assertChainsAreExact(TestModels.preferred(), path, true);
     }
 

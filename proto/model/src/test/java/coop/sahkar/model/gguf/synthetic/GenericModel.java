@@ -52,6 +52,13 @@ public final class GenericModel {
         GgufWriter.write(layout, new RandomWeights(tensors, 1), target, ProgressListener.NONE);
     }
 
+    /** Writes a sparse file with these tensors. */
+    public static void writeWeightless(
+            Architecture architecture, List<TensorSpec> specs, Path target) throws IOException {
+        GgufLayout layout = GgufLayout.of(metadata(architecture), specs);
+        GgufWriter.write(layout, (_, _, _) -> false, target, ProgressListener.NONE);
+    }
+
     private static RandomTensor random(TensorSpec spec, TensorType type) {
         long rowLength = spec.shape().getFirst();
         if (spec.shape().size() == 1 || spec.name().endsWith(".bias")) {
