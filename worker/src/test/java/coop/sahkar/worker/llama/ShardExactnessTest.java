@@ -127,7 +127,7 @@ class ShardExactnessTest {
         return Stream.of(Architecture.values())
                 .filter(one ->
                         isSelected(one) && TestModels.preferred().isAtLeast(LlamaRelease.V0_9))
-                .filter(one -> !GenericModel.isDescribed(one) || one == Architecture.QWEN3MOE)
+                .filter(one -> !GenericModel.isDescribed(one) || one == Architecture.QWEN3)
                 .flatMap(one ->
                         (NAMED.isEmpty() ? Stream.of(TensorType.Q4_K) : TYPES.stream())
                                 .map(type -> Arguments.of(one, type)));

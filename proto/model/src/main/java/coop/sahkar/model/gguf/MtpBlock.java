@@ -28,6 +28,7 @@ final class MtpBlock {
                     Architecture.GLM5_NEXT,
                     Architecture.DEEPSEEK2,
                     Architecture.DEEPSEEK32,
+                    Architecture.HY_V3,
                     Architecture.STEP35,
                     Architecture.MIMO2);
 
