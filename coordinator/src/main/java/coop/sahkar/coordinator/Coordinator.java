@@ -25,6 +25,7 @@ import coop.sahkar.coordinator.control.RecordService;
 import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
 import coop.sahkar.coordinator.control.TicketVerifier;
+import coop.sahkar.coordinator.control.UnknownArchitectures;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
 import coop.sahkar.coordinator.control.WorkerControlService;
@@ -41,6 +42,7 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
+import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
@@ -61,8 +63,8 @@ import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.model.capacity.Candidate;
-import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -174,11 +176,10 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.sealer = signer;
         this.repairLog = new RepairLog(time::monotonicMillis);
         PoolRouteRepairer repairs = repairs(log, latencies, losses, signer, clock);
+        PlanOutcome plan = new UnknownArchitectures(placement, log, placement::lastInput);
         RouteSelector selector =
-                createRouter(
-                        log, liveness, latencies, losses, placement::reason, signer, random, clock);
-        this.routes =
-                new OnDemandRoutes(log, liveness, placement, selector, repairs, time::unixMillis);
+                createRouter(log, liveness, latencies, losses, plan::reason, signer, random, clock);
+        this.routes = new OnDemandRoutes(log, liveness, plan, selector, repairs, time::unixMillis);
         this.demand = new ModelDemandLoop(log, routes, time);
         this.routesService = new RoutesService(tickets, repairs, repairLog);
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
@@ -198,6 +199,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                         identity.transport(),
                         model -> placement.shortfall(model).isEmpty(),
                         time);
+        statusView.setLoadTests(workerControl.loadTests());
         this.adoptedModels = new AdoptedModels(log, time);
         this.models = createModelsService(unixMillis);
         this.withdrawals =

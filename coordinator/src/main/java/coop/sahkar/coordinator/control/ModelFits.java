@@ -22,6 +22,7 @@ import coop.sahkar.model.capacity.ModelSize;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.model.gguf.ModelSizes;
+import coop.sahkar.model.gguf.UntestedArchitectures;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListFitsReply;
@@ -268,7 +269,12 @@ public final class ModelFits implements AutoCloseable {
                 suffices
                         ? forecast.missingBytes()
                         : Math.min(forecast.missingBytes(), required - capacity.lentBytes());
-        ModelFit.Builder fit = model.describe(wanted);
+        Optional<String> unknown =
+                UnknownArchitectures.explain(model.architecture(), current.get());
+        ModelFit.Builder fit =
+                model.describe(wanted)
+                        .setUntested(UntestedArchitectures.contains(model.architecture()))
+                        .setUnknownArchitecture(unknown.isPresent());
         if (forecast.turn() != null) {
             fit.setTurnPromptTokens(forecast.turn().promptTokens())
                     .setTurnResponseTokens(forecast.turn().responseTokens())
@@ -279,7 +285,7 @@ public final class ModelFits implements AutoCloseable {
         return fit.setNeededBytes(Math.min(fit.getNeededBytes(), available + missing))
                 .setContextTokens(planned)
                 .setMissingBytes(missing)
-                .setShortfall(forecast.shortfall())
+                .setShortfall(unknown.orElse(forecast.shortfall()))
                 .setAddedDonors(forecast.addedDonors())
                 .setTokensPerSecond(forecast.tokensPerSecond())
                 .setFirstTurnTokens(forecast.firstTurnTokens())

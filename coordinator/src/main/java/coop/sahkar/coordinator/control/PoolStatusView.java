@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.liveness.DonorStatus;
@@ -37,6 +36,7 @@ import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.ModelCopy;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -81,6 +81,7 @@ public final class PoolStatusView {
     private final LongSupplier unixMillis;
     private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
+    private volatile LoadTestResults loadTests = new LoadTestResults();
     private final ContextLimits sessionCapacity = new ContextLimits();
     private final ToLongFunction<String> relayedBytes;
     private volatile IntSupplier running = () -> 0;
@@ -136,6 +137,11 @@ public final class PoolStatusView {
     /** Sets the source of the state of this coordinator's copy of a model, by id. */
     public void setCopies(Function<String, Optional<ModelCopy>> source) {
         copies = source;
+    }
+
+    /** Sets the source of the workers' load tests. */
+    public void setLoadTests(LoadTestResults source) {
+        loadTests = source;
     }
 
     /** Marks the pool as a home pool, whose own PC has this worker. */
@@ -275,7 +281,12 @@ public final class PoolStatusView {
     }
 
     private int contextLength(PoolState state, ModelRecord model) {
-        return sessionCapacity.maxTokens(state, model, target.get().shortContexts());
+        int planned = sessionCapacity.maxTokens(state, model, target.get().shortContexts());
+        return loadTests
+                .of(state, model.id())
+                .filter(test -> test.getWithheldCells() > 0)
+                .map(test -> Math.min(planned, test.getKvCells()))
+                .orElse(planned);
     }
 
     private long neededBytes(PoolState state, ModelRecord model) {
@@ -399,6 +410,7 @@ public final class PoolStatusView {
         Readiness readiness = availability.readiness();
         ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
         copies.apply(model.id()).ifPresent(coverage::setCopy);
+        loadTests.of(state, model.id()).ifPresent(coverage::setLoadTest);
         Move move = moves.get().get(model.id());
         if (move != null) {
             long left = Math.max(1, move.deadlineMillis() - unixMillis.getAsLong());

@@ -190,7 +190,7 @@ final class WorkerAdapter {
         return reported > 0 ? Math.min(reported, MAX_TERM_NANOS) : 0;
     }
 
-    private static String truncate(String message) {
+    static String truncate(String message) {
         return message.substring(0, Math.min(MAX_MESSAGE_CHARS, message.length()));
     }
 

@@ -303,6 +303,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
 
     private void applyReport(WorkerReport report) {
         List<ShardStatus> shards = WorkerAdapter.shards(report);
+        service.loadTests().onReport(workerId, report);
         CheckAdapter.onReport(service.liveness().checks(), workerId, report);
         leases().setDiskBytes(workerId, lease, Math.max(0, report.getDiskBytes()));
         leases().setPrefetches(workerId, lease, WorkerAdapter.prefetches(report));

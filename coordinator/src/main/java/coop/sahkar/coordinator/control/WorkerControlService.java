@@ -96,6 +96,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private final AtomicBoolean sendPending = new AtomicBoolean();
     private final SortedMap<String, WorkerConnection> admitted = new TreeMap<>();
 
+    private final LoadTestResults loadTests = new LoadTestResults();
+
     /** The scope of the most distant worker so far. It never narrows, so routes do not flap. */
     private final AtomicReference<AddressScope> poolScope =
             new AtomicReference<>(AddressScope.MACHINE);
@@ -377,6 +379,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         synchronized (admitted) {
             return Optional.ofNullable(admitted.get(workerId));
         }
+    }
+
+    /** Returns the load tests that workers report. */
+    public LoadTestResults loadTests() {
+        return loadTests;
     }
 
     private List<WorkerConnection> connections() {

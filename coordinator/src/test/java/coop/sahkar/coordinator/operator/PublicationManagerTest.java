@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.operator.Publication.Step;
+import coop.sahkar.proto.v1.LoadTestResult;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.util.List;
@@ -19,8 +21,9 @@ class PublicationManagerTest {
 
     private final FakeTools tools = new FakeTools();
     private volatile Optional<Boolean> ready = Optional.of(false);
+    private volatile ModelCoverage coverage = ModelCoverage.getDefaultInstance();
     private final PublicationManager publications =
-            new PublicationManager(tools, _ -> ready, TestDefaults.TIME);
+            new PublicationManager(tools, _ -> ready, _ -> coverage, TestDefaults.TIME);
 
     /** Blocks while reading a model until the test releases it. */
     private static final class FakeTools implements OperatorTools {
@@ -116,6 +119,22 @@ class PublicationManagerTest {
         tools.finishReading.release();
         awaitStep(withdrawn, Step.FAILED);
         assertThat(current(withdrawn).problem()).contains("withdrawn");
+    }
+
+    @Test
+    void theLoadTestOfAnUntestedArchitectureEndsAPublication() {
+        LoadTestResult.Builder test = LoadTestResult.newBuilder();
+        coverage = ModelCoverage.newBuilder().setLoadTest(test.setFailure("it crashed")).build();
+        tools.finishReading.release(2);
+        String failing = publications.start("failing").id();
+        awaitStep(failing, Step.FAILED);
+        assertThat(current(failing).problem()).contains("it crashed");
+
+        coverage = ModelCoverage.newBuilder().setLoadTest(test.clear().setKvCells(512)).build();
+        ready = Optional.of(true);
+        String passing = publications.start("passing").id();
+        awaitStep(passing, Step.SERVED);
+        assertThat(current(passing).notes().getLast()).contains("untested", "512 tokens");
     }
 
     @Test

@@ -62,7 +62,7 @@ final class LetterChat {
      *
      * @param tolerance the maximum difference between two logprobs
      */
-    LetterChat(TestPool pool, String key, WholeModel reference, double tolerance) {
+    LetterChat(Pool pool, String key, WholeModel reference, double tolerance) {
         this.tolerance = tolerance;
         this.http = new Http(pool.address(), "x-api-key", key, "x-sahkar-progress", "true");
         this.model = pool.model();

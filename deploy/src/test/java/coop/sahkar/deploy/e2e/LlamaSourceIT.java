@@ -3,15 +3,20 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.EncoderArchitectures;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.gguf.UnsupportedArchitectures;
+import coop.sahkar.model.gguf.UntestedArchitectures;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -29,21 +34,57 @@ class LlamaSourceIT {
                 .toList();
     }
 
+    /** llama.cpp's architectures, by the names of their constants. */
+    private static Map<String, String> architectures() throws IOException {
+        return matches("src/llama-arch.cpp", "\\{ (LLM_ARCH_\\w+), +\"([^\"(]+)\"").stream()
+                .collect(Collectors.toMap(match -> match.group(1), match -> match.group(2)));
+    }
+
+    /** The architectures of the cases of a switch, which the pattern's group contains. */
+    private static List<String> cases(String file, String pattern) throws IOException {
+        Map<String, String> names = architectures();
+        return Pattern.compile("LLM_ARCH_\\w+")
+                .matcher(matches(file, pattern).getFirst().group(1))
+                .results()
+                .map(constant -> names.get(constant.group()))
+                .toList();
+    }
+
     @Test
-    void everyArchitectureIsServedOrRefusedWithAReason() throws IOException {
-        List<String> ids =
-                matches("src/llama-arch.cpp", "\\{ LLM_ARCH_\\w+, +\"([^\"(]+)\"").stream()
-                        .map(match -> match.group(1))
-                        .toList();
-        String withoutReason = UnsupportedArchitectures.explain("?");
+    void theManualCountsTheArchitecturesAndExplainsEachRefusal() throws IOException {
+        Collection<String> ids = architectures().values();
+        List<String> refused = ids.stream().filter(id -> Architecture.ofId(id).isEmpty()).toList();
+        long split = Stream.of(Architecture.values()).filter(Architecture::isSplittable).count();
+        long untested = ids.stream().filter(UntestedArchitectures::contains).count();
+        long encoders = ids.stream().filter(EncoderArchitectures::contains).count();
+        long whole = ids.size() - split - encoders - refused.size();
+        String page = Files.readString(Path.of("..", "docs", "models.md"));
+        String section = page.substring(page.indexOf("## Refused models"));
 
         assertThat(ids)
                 .containsAll(Stream.of(Architecture.values()).map(Architecture::id).toList());
-        assertThat(ids)
-                .filteredOn(id -> Architecture.ofId(id).isEmpty())
-                .noneMatch(id ->
-                        UnsupportedArchitectures.explain(id)
-                                .equals(withoutReason.replace("?", id)));
+        assertThat(page)
+                .contains(
+                        "Of the %d text decoders that llama.cpp v1.0 runs, %d can be split and %d run whole, %d of them after a load test; none is refused."
+                                .formatted(split + whole, split, whole, untested),
+                        "Of its %d other architectures, %d are served as encoders, and these %d are refused:"
+                                .formatted(encoders + refused.size(), encoders, refused.size()));
+        assertThat(refused)
+                .allMatch(id -> UnsupportedArchitectures.explain(id).isPresent(), "has a reason")
+                .allMatch(id -> section.contains("`" + id + "`"), "is in the manual");
+    }
+
+    @Test
+    void modelsWithAnEncoderOrWithoutACacheAreRefusedBeforeTheirDownload() throws IOException {
+        String cacheless = "((?:\\s*case LLM_ARCH_\\w+:)+)\\s*\\{\\s*res = nullptr;";
+        String withEncoder = "^bool llama_model_has_encoder([^}]+)";
+
+        assertThat(cases("src/llama-model.cpp", cacheless))
+                .contains("bert", "llada")
+                .noneMatch(UntestedArchitectures::contains);
+        assertThat(cases("src/llama-model.cpp", withEncoder))
+                .contains("t5")
+                .noneMatch(UntestedArchitectures::contains);
     }
 
     @Test

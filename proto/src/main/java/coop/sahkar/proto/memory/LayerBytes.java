@@ -3,6 +3,7 @@ package coop.sahkar.proto.memory;
 import coop.sahkar.proto.Span;
 import java.util.Collections;
 import java.util.List;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /** An immutable list of sizes, one per layer, that sums any span in constant time. */
@@ -23,6 +24,14 @@ public final class LayerBytes {
     /** The same size for each of {@code layers} layers. */
     public static LayerBytes uniform(int layers, long bytes) {
         return new LayerBytes(Collections.nCopies(layers, bytes));
+    }
+
+    /** Divides a total among the layers as evenly as whole bytes allow. */
+    public static LayerBytes spread(int layers, long totalBytes) {
+        return new LayerBytes(
+                IntStream.range(0, layers)
+                        .mapToObj(layer -> (totalBytes + layer) / layers)
+                        .toList());
     }
 
     public long sum(Span span) {

@@ -253,7 +253,8 @@ public record ModelFootprint(
         return withProjector(ProjectorProfile.NONE).withoutMtp();
     }
 
-    private ModelFootprint withProfile(MemoryProfile newProfile) {
+    /** Returns a copy with another profile. */
+    public ModelFootprint withProfile(MemoryProfile newProfile) {
         return new ModelFootprint(
                 blockBytes,
                 embeddingBytes,
@@ -348,7 +349,7 @@ public record ModelFootprint(
      * much memory for its states as an attention layer for its KV cache.
      */
     private int sequenceLimit(int kvCells) {
-        if (!profile.isHybrid()) {
+        if (!profile.isHybrid() || profile.kvBytesPerPosition().max() == 0) {
             return MAX_SEQUENCES;
         }
         long budgetBytes = kvCells * profile.kvBytesPerPosition().max();

@@ -61,6 +61,7 @@ import coop.sahkar.worker.agent.host.HostOptions;
 import coop.sahkar.worker.agent.host.HostPorts;
 import coop.sahkar.worker.agent.host.HostedHeads;
 import coop.sahkar.worker.agent.host.LlamaLoader;
+import coop.sahkar.worker.agent.host.LoadTests;
 import coop.sahkar.worker.agent.host.ShardFetcher;
 import coop.sahkar.worker.agent.host.ShardHost;
 import coop.sahkar.worker.agent.host.SharedManifests;
@@ -128,6 +129,7 @@ public final class WorkerNode implements AutoCloseable {
     private final long gpuBytesPerSecond;
     private final TicketKeys keys = new TicketKeys();
     private final TensorStore store;
+    private final LoadTests loadTests;
     private final ShardHost host;
     private final WorkerCache cache;
     private final DiskReclaimer reclaimer;
@@ -230,6 +232,7 @@ public final class WorkerNode implements AutoCloseable {
         this.traffic = new Traffic(options.uploadBytesPerSecond(), time);
         this.coordinators = KnownCoordinators.load(options.data());
         LlamaLibrary library = selectLibrary();
+        this.loadTests = LoadTests.of(library, options);
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
         this.reclaimer = new DiskReclaimer(store, cache, time);
         resources.add(reclaimer);
@@ -327,6 +330,7 @@ public final class WorkerNode implements AutoCloseable {
                 .filter(architecture -> library.isAtLeast(architecture.oldestRelease()))
                 .forEach(architecture -> hello.addArchitectures(architecture.id()));
         return Capabilities.announce(hello, capabilities)
+                .addAllArchitectures(loadTests.architectures())
                 .setName(options.machineName())
                 .setTailKey(ring.directory().tailKey().publicKey())
                 .build();
@@ -369,6 +373,7 @@ public final class WorkerNode implements AutoCloseable {
                 new SharedManifests(modelId ->
                         new ModelsClient(links.known(), transport, time).manifest(modelId)),
                 new ShardStore(store, FetchPolicy.DEFAULT, transport, traffic::add, time),
+                loadTests,
                 this::resolveSources);
     }
 

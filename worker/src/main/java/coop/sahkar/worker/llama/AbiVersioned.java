@@ -60,6 +60,7 @@ final class AbiVersioned extends LlamaAbi {
 
     private final MethodHandle isRecurrent;
     private final MethodHandle isHybrid;
+    private final MethodHandle isDiffusion;
     private final MethodHandle window;
     private final MethodHandle memory;
     private final MethodHandle remove;
@@ -74,6 +75,7 @@ final class AbiVersioned extends LlamaAbi {
         overrides = new BufferOverrides(symbols);
         isRecurrent = symbols.of("llama_model_is_recurrent", JAVA_BOOLEAN, ADDRESS);
         isHybrid = symbols.of("llama_model_is_hybrid", JAVA_BOOLEAN, ADDRESS);
+        isDiffusion = symbols.of("llama_model_is_diffusion", JAVA_BOOLEAN, ADDRESS);
         window = symbols.of("llama_model_n_swa", JAVA_INT, ADDRESS);
         memory = symbols.of("llama_get_memory", ADDRESS, ADDRESS);
         remove =
@@ -239,6 +241,15 @@ final class AbiVersioned extends LlamaAbi {
     boolean isHybrid(MemorySegment model) {
         try {
             return (boolean) isHybrid.invokeExact(model);
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    @Override
+    boolean isDiffusion(MemorySegment model) {
+        try {
+            return (boolean) isDiffusion.invokeExact(model);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

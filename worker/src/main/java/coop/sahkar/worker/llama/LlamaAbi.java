@@ -244,6 +244,11 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     /** True if the model has a recurrent state and no KV cache. */
     abstract boolean isRecurrent(MemorySegment model);
 
+    /** True if the model generates all tokens at once. */
+    boolean isDiffusion(MemorySegment model) {
+        return false;
+    }
+
     /** True if the model has both a recurrent state and a KV cache. */
     boolean isHybrid(MemorySegment model) {
         return false;

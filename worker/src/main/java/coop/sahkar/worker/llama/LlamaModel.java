@@ -3,6 +3,7 @@ package coop.sahkar.worker.llama;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.UntestedArchitectures;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
@@ -199,16 +200,11 @@ public final class LlamaModel implements AutoCloseable {
                     "%s needs llama.cpp %s or newer, but this is %s; use the llama.cpp that comes with Sahkar"
                             .formatted(file, oldest.title(), library.release()));
         }
-        boolean recurrent = library.abi().isRecurrent(handle);
-        if (recurrent || library.models().hasEncoder(handle)) {
+        if (library.models().hasEncoder(handle) || library.abi().isDiffusion(handle)) {
             close();
             throw new StageException(
                     file
-                            + " holds "
-                            + (recurrent
-                                    ? "a recurrent model without attention"
-                                    : "a model with an encoder")
-                            + "; Sahkar serves decoder-only transformers");
+                            + " holds a model with an encoder, or a diffusion model; use a model that generates text token by token");
         }
     }
 
@@ -269,9 +265,19 @@ public final class LlamaModel implements AutoCloseable {
                 && metadata(architectureId() + ".nextn_predict_layers").isPresent();
     }
 
-    /** The number of layers in this file, without a multi-token prediction block. */
+    /**
+     * The number of layers in this file, without a multi-token prediction block. llama.cpp counts
+     * every pass of a looped model's layers, and the manifest does not.
+     */
     public int blocks() {
-        return library.models().blocks(handle);
+        int counted = library.models().blocks(handle);
+        return Math.min(
+                counted, metadata("sahkar.block_count").map(Integer::parseInt).orElse(counted));
+    }
+
+    /** See {@link UntestedArchitectures}. */
+    boolean isUntested() {
+        return UntestedArchitectures.contains(architectureId());
     }
 
     /** The training context length in tokens. */
@@ -281,10 +287,10 @@ public final class LlamaModel implements AutoCloseable {
 
     /**
      * The maximum number of positions. With learned position embeddings, llama.cpp aborts at the
-     * first position that has none.
+     * first position that has none. An untested architecture may have them.
      */
     int maxPositions() {
-        return metadata("general.architecture").filter("gpt2"::equals).isPresent()
+        return architectureId().equals("gpt2") || isUntested()
                 ? trainedContext()
                 : Integer.MAX_VALUE;
     }
@@ -340,6 +346,7 @@ public final class LlamaModel implements AutoCloseable {
         // The other kinds have further buffers for each row.
         if (!library.isAtLeast(LlamaRelease.V0_9)
                 || isHybrid()
+                || isUntested()
                 || hasMtp()
                 || needsSeparateCaches()) {
             return footprint.batchRows();
@@ -355,9 +362,9 @@ public final class LlamaModel implements AutoCloseable {
         return openStage(new Span(0, blocks()), blocks(), options);
     }
 
-    /** True if the model has both a recurrent state and a KV cache. */
+    /** True if the model has a recurrent state, with or without a KV cache. */
     boolean isHybrid() {
-        return library.abi().isHybrid(handle);
+        return library.abi().isHybrid(handle) || library.abi().isRecurrent(handle);
     }
 
     /**

@@ -269,6 +269,11 @@ public final class LlamaStage implements Stage {
         return shape;
     }
 
+    /** The size of a sequence's KV cache and recurrent states, as llama.cpp serializes them. */
+    long serializedBytes(int sequence) {
+        return library.contexts().stateBytes(context, sequence);
+    }
+
     /** Lets a tap read the output of every layer in later batches. */
     void observe(LayerTap layers) {
         tap.observe(layers);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.donor.AutoUpgrade.Health;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import java.util.List;
@@ -29,6 +30,17 @@ class RestartableWorkerTest {
 
     private static ShardStatus shard(ShardPhase phase, long bytesDone) {
         ShardKey key = new ShardKey("tiny@" + "0".repeat(64), new Span(0, 2));
-        return new ShardStatus(key, phase, bytesDone, 100, "", null, "", "", false, "");
+        return new ShardStatus(
+                key,
+                phase,
+                bytesDone,
+                100,
+                "",
+                null,
+                "",
+                "",
+                false,
+                "",
+                LoadTestResult.getDefaultInstance());
     }
 }

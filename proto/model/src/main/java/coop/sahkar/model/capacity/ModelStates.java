@@ -1,5 +1,6 @@
 package coop.sahkar.model.capacity;
 
+import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
@@ -43,6 +44,30 @@ public final class ModelStates {
     public static boolean hasReducedContext(ModelCoverage model) {
         return model.getContextMissingBytes() > 0
                 && model.getContextLength() < model.getWantedContext();
+    }
+
+    /** Says what a worker has measured for an untested architecture; empty for other models. */
+    public static Optional<String> loadTestMemory(ModelCoverage model) {
+        return Optional.of(model.getLoadTest())
+                .filter(test -> test.getKvCells() > 0)
+                .map(test ->
+                        "Its architecture is untested. It passed a worker's load test, which measured %s of memory with a KV cache of %d tokens%s."
+                                .formatted(
+                                        ByteSizes.formatRoundedUp(test.getMemoryBytes()),
+                                        test.getKvCells(),
+                                        test.getWithheldCells() == 0
+                                                ? ""
+                                                : "; that is %d fewer than planned, since its caches are larger than estimated"
+                                                        .formatted(test.getWithheldCells())));
+    }
+
+    /** Says why no assigned worker can load a model of an untested architecture; else empty. */
+    public static Optional<String> loadTestFailure(ModelCoverage model) {
+        return Optional.of(model.getLoadTest().getFailure())
+                .filter(failure -> !failure.isEmpty())
+                .map(failure ->
+                        "No worker serves it: %s. It stays published until 'sahkar models rm' removes it."
+                                .formatted(failure));
     }
 
     /** Says what has happened to a file that the coordinator serves in place. */

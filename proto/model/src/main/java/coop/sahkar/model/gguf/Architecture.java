@@ -13,8 +13,8 @@ import java.util.Set;
 /**
  * The model architectures that can be split by layer with bit-identical results, with the
  * constraints on their shards, plus those that one worker serves unsplit. Each was verified by
- * comparing a chain of its shards with the whole model; any other is rejected by name, see {@link
- * UnsupportedArchitectures}.
+ * comparing a chain of its shards with the whole model; for the others, see {@link
+ * UntestedArchitectures} and {@link UnsupportedArchitectures}.
  *
  * <p>A row has the value of {@code general.architecture}, the {@link #grain}, the {@link
  * #oldestRelease}, and the properties in which the architecture differs from llama.

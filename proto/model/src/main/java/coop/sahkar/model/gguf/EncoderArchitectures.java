@@ -22,7 +22,8 @@ public final class EncoderArchitectures {
 
     private EncoderArchitectures() {}
 
-    static boolean contains(String architecture) {
+    /** True for an encoder architecture that pools serve. */
+    public static boolean contains(String architecture) {
         return ALL.contains(architecture);
     }
 

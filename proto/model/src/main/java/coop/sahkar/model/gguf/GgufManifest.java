@@ -160,6 +160,10 @@ public record GgufManifest(
                 Architecture.ofId(architecture)
                         .map(Architecture::oldestRelease)
                         .orElse(LlamaRelease.V0_5);
+        if (UntestedArchitectures.contains(architecture)) {
+            // From this release on, coordinators go by the architectures that workers announce.
+            oldest = LlamaRelease.V0_9;
+        }
         if (architecture.equals(Architecture.GEMMA3.id()) && !hasTiedEmbeddings()) {
             oldest = LlamaRelease.V0_5;
         }

@@ -57,7 +57,8 @@ public final class ManifestValidator {
         }
         long tokens = metadata.arrayLength("tokenizer.ggml.tokens");
         validator.rejectIf(
-                tokens != manifest.vocabulary(),
+                tokens != manifest.vocabulary()
+                        && !UntestedArchitectures.contains(manifest.architecture()),
                 "its tokenizer has %d tokens and its embedding %d rows"
                         .formatted(tokens, manifest.vocabulary()));
     }
@@ -86,7 +87,9 @@ public final class ManifestValidator {
                 "its projector has an invalid size, checksum or path");
         List<String> names = manifest.tensors().stream().map(TensorEntry::name).toList();
         ModelShape shape = ModelShape.of(manifest.metadata(), names, displayName);
-        checkModelTensors(shape);
+        if (!UntestedArchitectures.contains(shape.id())) {
+            checkModelTensors(shape);
+        }
         checkDerived(shape);
         if (EncoderArchitectures.isEncoder(manifest.metadata())) {
             Optional<String> problem = EncoderArchitectures.outputProblem(manifest);

@@ -2,6 +2,7 @@ package coop.sahkar.model.gguf;
 
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.memory.LayerBytes;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -9,6 +10,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.IntPredicate;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
 /**
@@ -43,6 +45,7 @@ record ModelShape(
         boolean quantizableKv,
         int activationsPerRow,
         int scoreFloats) {
+    private static final Pattern ARCHITECTURE_ID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
     private static final int F16_BYTES = 2;
     private static final int MAX_HEADS = 65_536;
     private static final int MAX_HIDDEN_LENGTH = 1 << 20;
@@ -104,10 +107,15 @@ record ModelShape(
             if (ollama.isPresent()) {
                 throw unsupported(ollama.get());
             }
-            Architecture architecture =
-                    Architecture.ofId(id)
-                            .orElseThrow(() -> unsupported(UnsupportedArchitectures.explain(id)));
+            Optional<String> refusal = UnsupportedArchitectures.explain(id);
+            if (refusal.isPresent()) {
+                throw unsupported(refusal.get());
+            }
             prefix = id + ".";
+            if (UntestedArchitectures.contains(id)) {
+                return untestedShape(id, tensors);
+            }
+            Architecture architecture = Architecture.ofId(id).orElseThrow();
             int totalBlocks = requireInt("block_count", Limits.MAX_BLOCKS);
             int mtpBlocks = mtpBlocks(totalBlocks);
             String mtpInput = TensorNames.inBlock(totalBlocks - mtpBlocks, "nextn.eh_proj.weight");
@@ -135,6 +143,42 @@ record ModelShape(
                     mtpBlocks,
                     width,
                     context);
+        }
+
+        /** Requires only the keys that llama.cpp requires of every language model. */
+        private ModelShape untestedShape(String id, Collection<String> tensors)
+                throws GgufException {
+            if (!ARCHITECTURE_ID.matcher(id).matches() || !hasKey("block_count")) {
+                throw unsupported(
+                        "its architecture %s has no layers, so it is not a language model for llama.cpp; use a language model's file"
+                                .formatted(GgufCursor.sanitize(id)));
+            }
+            checkPoolingType();
+            int totalBlocks = requireInt("block_count", Limits.MAX_BLOCKS);
+            int width = requireInt("embedding_length", Limits.MAX_WIDTH);
+            int computed = totalBlocks - mtpBlocks(totalBlocks);
+            // Layers that reuse the weights of others may count too.
+            int stored =
+                    tensors.stream()
+                            .flatMapToInt(tensor -> TensorNames.block(tensor).stream())
+                            .max()
+                            .orElse(computed);
+            int blocks = Math.min(computed, stored + 1);
+            CacheEstimate caches = new CacheEstimate(metadata, prefix, totalBlocks);
+            return new ModelShape(
+                    Architecture.WHOLE,
+                    id,
+                    blocks,
+                    totalBlocks - computed,
+                    blocks,
+                    new Cuts(blocks, blocks),
+                    width,
+                    requireInt("context_length", Integer.MAX_VALUE),
+                    LayerBytes.spread(blocks, caches.kvBytesPerPosition()).toList(),
+                    LayerBytes.spread(blocks, caches.stateBytes()).toList(),
+                    false,
+                    activationsPerRow(totalBlocks, width, width),
+                    0);
         }
 
         private ModelShape shape(

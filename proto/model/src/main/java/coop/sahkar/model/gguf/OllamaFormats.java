@@ -52,8 +52,8 @@ final class OllamaFormats {
             return Optional.of(
                     "its architecture is %s instead of %s".formatted(id, ARCHITECTURES.get(id)));
         }
-        if (Architecture.ofId(id).isEmpty()) {
-            return Optional.empty(); // No other file of this model would be served.
+        if (Architecture.ofId(id).isEmpty() || UntestedArchitectures.contains(id)) {
+            return Optional.empty(); // We do not know llama.cpp's names for this model.
         }
         for (String tensor : tensors) {
             if (TENSOR_PREFIXES.stream().anyMatch(tensor::startsWith)

@@ -94,6 +94,7 @@ public record Projector(
             return Optional.of("it has no vision encoder");
         }
         if (EncoderArchitectures.isEncoder(model.metadata())
+                || UntestedArchitectures.contains(architecture)
                 || model.metadata().type(architecture + ".deepstack_mapping").isPresent()) {
             return Optional.of(
                     "images are not supported for this %s model".formatted(architecture));

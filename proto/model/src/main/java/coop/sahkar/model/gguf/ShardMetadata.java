@@ -91,7 +91,14 @@ final class ShardMetadata {
             Metadata source,
             boolean mtp,
             List<ShardTensor> tensors) {
-        MetadataBuilder builder = new ShardMetadata(manifest, span, source, mtp).keys();
+        ShardMetadata shard = new ShardMetadata(manifest, span, source, mtp);
+        if (UntestedArchitectures.contains(manifest.architecture())) {
+            MetadataBuilder unchanged =
+                    new MetadataBuilder().copy(source, ShardMetadata::isOfModel);
+            shard.putChatTemplate(unchanged);
+            return shard.withSpanKeys(unchanged).build();
+        }
+        MetadataBuilder builder = shard.withSpanKeys(shard.keys());
         new TensorNameKeys(source, tensors).rewrite(builder);
         return builder.build();
     }
@@ -107,9 +114,8 @@ final class ShardMetadata {
         if (!needsTokenizer) {
             builder.text("tokenizer.ggml.model", "no_vocab");
             builder.u32(prefix + "vocab_size", MIDDLE_VOCAB_SIZE);
-        } else if (!manifest.chatTemplate().isEmpty()) {
-            builder.text("tokenizer.chat_template", manifest.chatTemplate());
         }
+        putChatTemplate(builder);
         if (manifest.architecture().equals(Architecture.PHI3.id())) {
             phi3Window(source, manifest.blockCount())
                     .ifPresent(window -> builder.u32(prefix + "attention.sliding_window", window));
@@ -145,6 +151,16 @@ final class ShardMetadata {
         if (!architecture.exitTensor().equals(Architecture.DEFAULT_EXIT_TENSOR)) {
             builder.text(EXIT_KEY, architecture.exitTensor());
         }
+        return builder;
+    }
+
+    private void putChatTemplate(MetadataBuilder builder) {
+        if (manifest.needsTokenizer(span) && !manifest.chatTemplate().isEmpty()) {
+            builder.text("tokenizer.chat_template", manifest.chatTemplate());
+        }
+    }
+
+    private MetadataBuilder withSpanKeys(MetadataBuilder builder) {
         builder.text(MODEL_KEY, manifest.id());
         builder.u32(FIRST_KEY, span.first());
         builder.u32(END_KEY, span.end());
@@ -155,9 +171,12 @@ final class ShardMetadata {
     private boolean keeps(String key) {
         return (manifest.needsTokenizer(span) || !GgufManifest.isTokenizerKey(key))
                 && (span.isHead() || !key.equals(prefix + SplitPoints.NGRAM_LAYERS_KEY))
-                && !GgufManifest.isPublisherKey(key)
                 && !key.equals(prefix + MTP_LAYERS_KEY)
-                && !key.startsWith("split.");
+                && isOfModel(key);
+    }
+
+    private static boolean isOfModel(String key) {
+        return !GgufManifest.isPublisherKey(key) && !key.startsWith("split.");
     }
 
     /** Renumbers the keys that say which layers read token ids or the results of other layers. */

@@ -17,6 +17,9 @@ import java.util.Set;
  *
  * <p>A tail may also have the model's {@link MtpBlock}, as one more layer, and with it the true
  * embedding.
+ *
+ * <p>The only shard of an {@linkplain UntestedArchitectures untested architecture} has the file's
+ * tensors and hyperparameters unchanged.
  */
 public final class ShardPlan {
     private final String modelId;
@@ -166,6 +169,11 @@ public final class ShardPlan {
         }
 
         List<ShardTensor> select() {
+            if (UntestedArchitectures.contains(manifest.architecture())) {
+                return manifest.tensors().stream()
+                        .<ShardTensor>map(tensor -> new ShardTensor.Copy(tensor, tensor.name()))
+                        .toList();
+            }
             addEmbeddingAndOutput();
             for (TensorEntry tensor : manifest.allTensors()) {
                 OptionalInt block = TensorNames.block(tensor.name());

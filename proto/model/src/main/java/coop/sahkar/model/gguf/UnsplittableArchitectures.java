@@ -5,7 +5,8 @@ import java.util.Set;
 /**
  * Architectures that are never split and run on a single worker with enough memory. Either their
  * layers pass on more than one hidden state (as in gemma3n), or no chain of their shards has been
- * verified against the unsplit model. All use a standard KV cache and standard token input.
+ * verified against the unsplit model. Those of the list use a standard KV cache and standard token
+ * input, so they need no load test.
  */
 final class UnsplittableArchitectures {
     private static final Set<String> ALL =
@@ -57,7 +58,12 @@ final class UnsplittableArchitectures {
 
     private UnsplittableArchitectures() {}
 
+    /** True for those of the list, and for all {@link UntestedArchitectures}. */
     static boolean contains(String architecture) {
+        return isListed(architecture) || UntestedArchitectures.contains(architecture);
+    }
+
+    static boolean isListed(String architecture) {
         return ALL.contains(architecture);
     }
 }

@@ -2,9 +2,13 @@ package coop.sahkar.model.gguf;
 
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 
-/** Error messages for architectures that have no {@link Architecture} constant. */
+/**
+ * The architectures that are known not to be decoders that a pool could serve, with the reasons. A
+ * worker's load test refuses those that a later llama.cpp adds.
+ */
 public final class UnsupportedArchitectures {
     private static final Map<String, String> REASONS = new LinkedHashMap<>();
 
@@ -15,21 +19,6 @@ public final class UnsupportedArchitectures {
     static final Set<String> DRAFT_HEADS = Set.of("eagle3", "dflash", "gemma4-assistant");
 
     static {
-        register(
-                "its recurrent state cannot be rolled back to an earlier position",
-                "one of the architectures qwen3, qwen3moe or glm4moe",
-                Set.of(
-                        "mamba",
-                        "mamba2",
-                        "rwkv6",
-                        "rwkv6qwen2",
-                        "rwkv7",
-                        "arwkv7",
-                        "jamba",
-                        "falcon-h1",
-                        "plamo2",
-                        "kimi-linear",
-                        "minimax-01"));
         register(
                 "it is an encoder that is untested in a pool",
                 "one of the architectures bert, nomic-bert or gemma-embedding",
@@ -75,44 +64,6 @@ public final class UnsupportedArchitectures {
                 SUGGESTION,
                 Set.of("clef", "vllm-decision2"));
         register("llama.cpp names it, but cannot run it", SUGGESTION, Set.of("gptj"));
-        register(
-                "llama.cpp runs them, but they are untested in a pool",
-                SUGGESTION,
-                Set.of(
-                        "bailingmoe3",
-                        "beam",
-                        "chameleon",
-                        "clover_moe",
-                        "cogvlm",
-                        "cohere2moe",
-                        "deepseek2-ocr",
-                        "domynedge",
-                        "dots3note",
-                        "flint",
-                        "graniteswitch",
-                        "hrm_text",
-                        "hunyuan_vl",
-                        "hy_v4",
-                        "inkling2",
-                        "inkling2_loop",
-                        "k2-horizon",
-                        "kimi-k31",
-                        "kolibri1",
-                        "lfm3",
-                        "limite",
-                        "maion-coder",
-                        "maple",
-                        "mellum",
-                        "metis16",
-                        "mpt",
-                        "paddleocr",
-                        "ricursive",
-                        "sensenova_u1",
-                        "spark2_5",
-                        "starcoder",
-                        "talkie",
-                        "xing4_0",
-                        "zaya1"));
     }
 
     private UnsupportedArchitectures() {}
@@ -121,12 +72,11 @@ public final class UnsupportedArchitectures {
         architectures.forEach(id -> REASONS.put(id, reason + "; use " + alternative));
     }
 
-    /** Explains why {@code architecture} is not supported, and what to use instead. */
-    public static String explain(String architecture) {
-        String reason =
-                REASONS.getOrDefault(
-                        architecture, "they are untested in a pool; use " + SUGGESTION);
-        return "models with the architecture %s are not supported: %s"
-                .formatted(architecture, reason);
+    /** Explains why an architecture is refused, and what to use instead; empty if it is not. */
+    public static Optional<String> explain(String architecture) {
+        return Optional.ofNullable(REASONS.get(architecture))
+                .map(reason ->
+                        "models with the architecture %s are not supported: %s"
+                                .formatted(architecture, reason));
     }
 }

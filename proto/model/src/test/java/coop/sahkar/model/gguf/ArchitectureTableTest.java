@@ -67,8 +67,8 @@ class ArchitectureTableTest {
 
     @Test
     void listsTheUnsplittableArchitectures() throws Exception {
-        String page = Files.readString(PAGE);
-        String below = page.substring(page.indexOf("## Models that run whole"));
+        String page = Files.readString(COVERAGE);
+        String below = page.substring(page.indexOf("## Models that cannot be split"));
         List<String> documented =
                 ID.matcher(
                                 below.lines()
@@ -78,7 +78,7 @@ class ArchitectureTableTest {
                         .results()
                         .map(id -> id.group(1))
                         .toList();
-        assertThat(documented).isNotEmpty().allMatch(UnsplittableArchitectures::contains);
+        assertThat(documented).isNotEmpty().allMatch(UnsplittableArchitectures::isListed);
     }
 
     @Test
@@ -90,7 +90,14 @@ class ArchitectureTableTest {
 
     @Test
     void modelsListedAsRefusedAreRefused() throws Exception {
-        assertThat(architecturesOfModelsIn(PAGE, "Refused models"))
+        String page = Files.readString(PAGE);
+        assertThat(
+                        page.substring(page.indexOf("## Refused models"))
+                                .lines()
+                                .dropWhile(line -> !line.startsWith("|---"))
+                                .takeWhile(line -> line.startsWith("|"))
+                                .flatMap(row -> ID.matcher(row).results())
+                                .map(id -> id.group(1)))
                 .isNotEmpty()
                 .allMatch(id -> Architecture.ofId(id).isEmpty(), "is refused");
     }

@@ -253,7 +253,7 @@ class ManifestValidatorTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"mamba", "clip", "neo-bert", "flux", "llada", "t5", "never-heard-of"})
+    @ValueSource(strings = {"clip", "neo-bert", "flux", "llada", "t5"})
     void unsupportedArchitecturesAreRejectedWithAnAlternative(String architecture) {
         Metadata metadata =
                 new MetadataBuilder().text("general.architecture", architecture).build();

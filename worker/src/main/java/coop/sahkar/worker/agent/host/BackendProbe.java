@@ -15,14 +15,12 @@ import coop.sahkar.worker.llama.StageOptions;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
-import java.io.InputStream;
 import java.lang.foreign.Arena;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import org.slf4j.Logger;
@@ -40,25 +38,10 @@ final class BackendProbe {
      */
     private static final Duration TIMEOUT = Duration.ofMinutes(4);
 
-    private static final int MAX_OUTPUT_BYTES = 64 * 1024;
-    private static final int MAX_REASON_CHARS = 300;
-
     /** The child prints these lines before it loads the backend, and when it has computed. */
     private static final String STARTED = "probe started";
 
     private static final String COMPUTED = "probe computed";
-
-    /** The child's exit code after a failure that llama.cpp has reported in an orderly way. */
-    private static final int EXIT_ERROR = 70;
-
-    /**
-     * The exit codes after SIGHUP, SIGINT, SIGKILL and SIGTERM, and after Windows has closed the
-     * console or the session. No driver causes them.
-     */
-    private static final List<Integer> KILLED = List.of(129, 130, 137, 143, 0xC000013A, 0x40010004);
-
-    private static final Pattern CAUSE =
-            Pattern.compile("(?i)error|exception|\\.(c|cpp|cu|m):\\d+: ");
 
     /** llama.cpp reports the cause of a failure only as text. */
     static final Pattern OUT_OF_MEMORY =
@@ -142,47 +125,21 @@ final class BackendProbe {
             throws IOException, InterruptedException {
         Path model = scratch.resolve("model.gguf");
         MODEL.write(model, ProgressListener.NONE);
-        List<String> command = new ArrayList<>();
-        command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
-        command.addAll(
-                List.of(
-                        "-Xmx64m",
-                        "-XX:+UseSerialGC",
-                        "-XX:TieredStopAtLevel=1",
-                        "-XX:-CreateCoredumpOnCrash",
-                        "-XX:+SuppressFatalErrorMessage",
-                        "--enable-native-access=ALL-UNNAMED"));
-        Optional.ofNullable(System.getProperty("jna.tmpdir"))
-                .ifPresent(folder -> command.add("-Djna.tmpdir=" + folder));
-        command.add(BackendProbe.class.getName());
-        ProcessBuilder builder = new ProcessBuilder(command);
+        Map<String, String> environment =
+                Map.of(
+                        "SAHKAR_PROBE_RELEASE", backend.release().toString(),
+                        "SAHKAR_PROBE_BACKEND", backend.name(),
+                        "SAHKAR_PROBE_MODEL", model.toString());
         Path log = scratch.resolve("output");
-        builder.redirectErrorStream(true).redirectOutput(log.toFile());
-        // Java on Windows reads its arguments in the ANSI code page, and its environment in
-        // Unicode.
-        builder.environment().put("SAHKAR_PROBE_RELEASE", backend.release().toString());
-        builder.environment().put("SAHKAR_PROBE_BACKEND", backend.name());
-        builder.environment().put("SAHKAR_PROBE_MODEL", model.toString());
-        builder.environment().put("CLASSPATH", System.getProperty("java.class.path"));
-        builder.environment().put("GGML_NO_BACKTRACE", "1"); // or ggml starts a debugger
-        Process child = builder.start();
-        try {
-            if (!child.waitFor(TIMEOUT)) {
-                return new Result(
-                        Outcome.FAILED, "no result in %d minutes".formatted(TIMEOUT.toMinutes()));
-            }
-        } finally {
-            child.destroyForcibly();
+        ChildJvm.Exit exit =
+                ChildJvm.run(BackendProbe.class, environment, log, TIMEOUT, () -> false)
+                        .orElse(null);
+        if (exit == null) {
+            return new Result(
+                    Outcome.FAILED, "no result in %d minutes".formatted(TIMEOUT.toMinutes()));
         }
-        try (InputStream in = Files.newInputStream(log)) {
-            String output = new String(in.readNBytes(MAX_OUTPUT_BYTES), StandardCharsets.UTF_8);
-            LOG.debug(
-                    "the probe of {} exited with {}: {}",
-                    backend.name(),
-                    child.exitValue(),
-                    output);
-            return interpret(child.exitValue(), output);
-        }
+        LOG.debug("the probe of {} exited with {}: {}", backend.name(), exit.code(), exit.output());
+        return interpret(exit.code(), exit.output());
     }
 
     static Result interpret(int exitCode, String output) {
@@ -192,29 +149,17 @@ final class BackendProbe {
         if (exitCode == 0 || !output.contains(STARTED)) {
             return Result.INCONCLUSIVE;
         }
-        String reason =
-                output.substring(output.indexOf(STARTED))
-                        .lines()
-                        .filter(CAUSE.asPredicate())
-                        .map(line ->
-                                line.substring(0, Math.min(line.length(), MAX_REASON_CHARS))
-                                        .strip())
-                        .findFirst()
-                        .orElse("exit code " + exitCode);
+        ChildJvm.Exit exit = new ChildJvm.Exit(exitCode, output);
         boolean mayPass =
-                exitCode == EXIT_ERROR
-                        || KILLED.contains(exitCode)
+                exitCode == ChildJvm.EXIT_ERROR
+                        || exit.wasKilled()
                         || OUT_OF_MEMORY.matcher(output).find();
-        return new Result(mayPass ? Outcome.FAILED : Outcome.CRASHED, reason);
+        return new Result(mayPass ? Outcome.FAILED : Outcome.CRASHED, exit.causeAfter(STARTED));
     }
 
     /** The child process. It halts, because a driver may crash in its exit handlers. */
     static void main() throws StageException {
-        ProcessHandle.current()
-                .parent()
-                .ifPresent(parent -> {
-                    var _ = parent.onExit().thenRun(() -> Runtime.getRuntime().halt(EXIT_ERROR));
-                });
+        ChildJvm.haltWithParent();
         String name = System.getenv("SAHKAR_PROBE_BACKEND");
         LlamaLibrary library =
                 LlamaLibrary.inDirectory(Path.of(System.getenv("SAHKAR_PROBE_RELEASE")));
@@ -236,7 +181,7 @@ final class BackendProbe {
             Runtime.getRuntime().halt(0);
         } catch (StageException | RuntimeException e) {
             System.out.println("error: " + e.getMessage());
-            Runtime.getRuntime().halt(EXIT_ERROR);
+            Runtime.getRuntime().halt(ChildJvm.EXIT_ERROR);
         }
     }
 

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.ShardKey;
+import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
@@ -37,6 +38,9 @@ final class HostedShard {
 
     /** Why this head does not encode the model's images; empty if it does, or need not. */
     volatile String projectorProblem = "";
+
+    /** Empty unless its model has had a load test. */
+    volatile LoadTestResult loadTest = LoadTestResult.getDefaultInstance();
 
     // Copied from the state machine after its effects were performed; see update().
     volatile ShardPhase phase = ShardPhase.FETCHING;
@@ -117,7 +121,8 @@ final class HostedShard {
                 draftModel == null ? "" : draftModel.name(),
                 draftProblem,
                 imageEncoder().isPresent(),
-                projectorProblem);
+                projectorProblem,
+                loadTest);
     }
 
     Optional<ImageEncoder> imageEncoder() {

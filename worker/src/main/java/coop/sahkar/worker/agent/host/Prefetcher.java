@@ -5,6 +5,7 @@ import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.ShardPhase;
 import coop.sahkar.worker.agent.reconcile.ShardStatus;
@@ -63,7 +64,17 @@ final class Prefetcher {
             String reason = failure;
             ShardPhase phase = reason.isEmpty() ? ShardPhase.FETCHING : ShardPhase.FAILED;
             return new ShardStatus(
-                    key, phase, bytesDone, bytesTotal, reason, null, "", "", false, "");
+                    key,
+                    phase,
+                    bytesDone,
+                    bytesTotal,
+                    reason,
+                    null,
+                    "",
+                    "",
+                    false,
+                    "",
+                    LoadTestResult.getDefaultInstance());
         }
     }
 

@@ -14,15 +14,18 @@ import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.worker.agent.reconcile.DesiredDraft;
 import coop.sahkar.worker.agent.reconcile.DesiredShard;
 import coop.sahkar.worker.agent.reconcile.Reconciler;
+import coop.sahkar.worker.llama.LoadTest;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTemplates;
 import coop.sahkar.worker.relay.TunneledSources;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
@@ -37,6 +40,7 @@ public final class ShardFetcher {
     private final HostOptions options;
     private final ManifestSource manifests;
     private final ShardStore store;
+    private final LoadTests loadTests;
     private final Function<List<String>, TunneledSources> sourceConnector;
 
     /** Provides model manifests. */
@@ -57,9 +61,7 @@ public final class ShardFetcher {
      *
      * @param manifest the model's manifest
      * @param stored the shard file, pinned until closed
-     * @param footprint the model's sizes
-     * @param kvMode how the shard's KV cache is stored
-     * @param memoryBytes memory needed once loaded
+     * @param size its memory once loaded
      * @param chatTemplate the model's chat template; null unless the shard is a head
      * @param projector the projector's file, pinned until closed; null unless the shard encodes
      *     images
@@ -67,11 +69,13 @@ public final class ShardFetcher {
     record Fetched(
             GgufManifest manifest,
             StoredFile stored,
-            ModelFootprint footprint,
-            KvMode kvMode,
-            long memoryBytes,
+            ShardSize size,
             @Nullable ChatTemplate chatTemplate,
             @Nullable StoredFile projector) {
+        ModelFootprint footprint() {
+            return size.footprint();
+        }
+
         void unpin() {
             stored.close();
             if (projector != null) {
@@ -89,10 +93,12 @@ public final class ShardFetcher {
             HostOptions options,
             ManifestSource manifests,
             ShardStore store,
+            LoadTests loadTests,
             Function<List<String>, TunneledSources> sourceConnector) {
         this.options = options;
         this.manifests = manifests;
         this.store = store;
+        this.loadTests = loadTests;
         this.sourceConnector = sourceConnector;
     }
 
@@ -105,14 +111,14 @@ public final class ShardFetcher {
             ModelFootprint full = ModelSizes.of(manifest).footprint();
             ModelFootprint footprint = mtp ? full : full.withoutMtp();
             KvMode mode = options.kvMode(footprint, shard.key().span(), shard.spec.kvCells());
-            long neededBytes =
-                    footprint.memoryBytes(shard.key().span(), shard.spec.kvCells(), mode);
-            if (neededBytes > options.lentBytes()) {
+            ShardSize planned =
+                    new ShardSize(footprint, shard.key().span(), shard.spec.kvCells(), mode);
+            if (planned.memoryBytes() > options.lentBytes()) {
                 onFailure.accept(
                         shard,
                         Reconciler.outOfMemoryMessage(
                                 shard.key(),
-                                neededBytes,
+                                planned.memoryBytes(),
                                 options.lentBytes(),
                                 options.lentBytes()));
                 return;
@@ -130,13 +136,16 @@ public final class ShardFetcher {
                             shard.spec.sources(),
                             progress,
                             shard.cancellation);
+            ShardSize size = measure(shard, manifest, stored, planned);
             ChatTemplate template = chatTemplate(shard, stored);
             StoredFile projector = fetchProjector(shard, manifest, stored);
-            listener.onFetched(
-                    shard,
-                    new Fetched(
-                            manifest, stored, footprint, mode, neededBytes, template, projector));
+            listener.onFetched(shard, new Fetched(manifest, stored, size, template, projector));
         } catch (StoreException | GgufException e) {
+            loadTests
+                    .failure(shard.key().modelId())
+                    .ifPresent(reason ->
+                            shard.loadTest =
+                                    LoadTestResult.newBuilder().setFailure(reason).build());
             onFailure.accept(shard, String.valueOf(e.getMessage()));
         } catch (CancellationException | InterruptedException e) {
             LOG.debug("fetching {} was cancelled", shard.key().description());
@@ -144,6 +153,37 @@ public final class ShardFetcher {
             LOG.error("internal error while fetching {}", shard.key().description(), e);
             onFailure.accept(
                     shard, "internal error while fetching: " + e + "; see the worker's log");
+        }
+    }
+
+    /** Corrects the planned size of a model that needs a load test, and records the result. */
+    private ShardSize measure(
+            HostedShard shard, GgufManifest manifest, StoredFile stored, ShardSize planned)
+            throws StoreException, InterruptedException {
+        Optional<LoadTest.Sizes> sizes =
+                loadTest(manifest, stored, planned.kvCells(), shard.cancellation);
+        if (sizes.isEmpty()) {
+            return planned;
+        }
+        ShardSize size = planned.measured(sizes.get().applyTo(planned.footprint()));
+        shard.loadTest =
+                LoadTestResult.newBuilder()
+                        .setMemoryBytes(size.memoryBytes())
+                        .setKvCells(size.kvCells())
+                        .setWithheldCells(planned.kvCells() - size.kvCells())
+                        .build();
+        return size;
+    }
+
+    /** Unpins the file unless it passes, or needs no test. */
+    private Optional<LoadTest.Sizes> loadTest(
+            GgufManifest manifest, StoredFile stored, int kvCells, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        try {
+            return loadTests.test(manifest, stored.path(), kvCells, cancellation);
+        } catch (StoreException | InterruptedException | RuntimeException e) {
+            stored.close();
+            throw e;
         }
     }
 
@@ -252,8 +292,12 @@ public final class ShardFetcher {
             List<String> sourceAddresses,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
+        loadTests.checkBeforeDownload(manifest);
         try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
-            return store.obtainForCheck(manifest, layers, sources.addresses(), cancellation);
+            StoredFile stored =
+                    store.obtainForCheck(manifest, layers, sources.addresses(), cancellation);
+            var _ = loadTest(manifest, stored, ShardSize.MIN_KV_CELLS, cancellation);
+            return stored;
         }
     }
 
@@ -273,8 +317,12 @@ public final class ShardFetcher {
             ModelFootprint footprint = ModelSizes.of(manifest).footprint().asDraft();
             StoredFile stored =
                     obtain(manifest, all, false, spec.sources(), FetchProgress.NONE, cancellation);
+            ModelFootprint measured =
+                    loadTest(manifest, stored, ShardSize.MIN_KV_CELLS, cancellation)
+                            .map(sizes -> sizes.applyTo(footprint))
+                            .orElse(footprint);
             return new FetchedDraft(
-                    stored, footprint, options.flashAttention() ? KvMode.F16 : KvMode.LEGACY);
+                    stored, measured, options.flashAttention() ? KvMode.F16 : KvMode.LEGACY);
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }
@@ -288,6 +336,7 @@ public final class ShardFetcher {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
+        loadTests.checkBeforeDownload(manifest);
         try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
             return store.obtain(manifest, span, mtp, sources.addresses(), progress, cancellation);
         }

@@ -454,7 +454,7 @@ public final class ShardHost implements AutoCloseable {
                 return;
             }
             shard.fetched = result;
-            handle(new ShardStateMachine.Fetched(shard.instance, result.memoryBytes()));
+            handle(new ShardStateMachine.Fetched(shard.instance, result.size().memoryBytes()));
         });
     }
 
@@ -529,11 +529,12 @@ public final class ShardHost implements AutoCloseable {
     /** Runs on the engine's thread. */
     private LoadedStage open(HostedShard shard, ShardFetcher.Fetched fetched)
             throws StageException {
-        if (fetched.kvMode() == KvMode.Q8) {
+        ShardSize size = fetched.size();
+        if (size.kvMode() == KvMode.Q8) {
             LOG.info("{}: memory is short, so its KV cache is 8-bit", shard.key().description());
         }
         StageOptions stageOptions =
-                options.stageOptions(fetched.footprint(), shard.spec.kvCells(), fetched.kvMode());
+                options.stageOptions(size.footprint(), size.kvCells(), size.kvMode());
         StageLoader.Loaded loaded =
                 ports.loader()
                         .load(

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.reconcile;
 
 import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.worker.engine.session.StageStats;
@@ -21,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * @param draftProblem why the assigned draft model is not running; empty otherwise
  * @param encodesImages whether this head has loaded the model's projector
  * @param projectorProblem why it has not; empty otherwise
+ * @param loadTest empty unless its model has had a load test
  */
 public record ShardStatus(
         ShardKey key,
@@ -32,7 +34,8 @@ public record ShardStatus(
         String draftModel,
         String draftProblem,
         boolean encodesImages,
-        String projectorProblem) {
+        String projectorProblem,
+        LoadTestResult loadTest) {
 
     public ShardReport toReport() {
         ShardReport.Builder report =
@@ -47,9 +50,12 @@ public record ShardStatus(
                         .setDraftProblem(draftProblem)
                         .setEncodesImages(encodesImages)
                         .setProjectorProblem(projectorProblem);
+        if (!loadTest.equals(LoadTestResult.getDefaultInstance())) {
+            report.setLoadTest(loadTest);
+        }
         if (stats != null) {
-            report.setKvCells(stats.kvCells())
-                    .setKvReserved(stats.kvReserved())
+            report.setKvCells(stats.kvCells() + loadTest.getWithheldCells())
+                    .setKvReserved(stats.kvReserved() + loadTest.getWithheldCells())
                     .setSessions(stats.sessions())
                     .setQueuedRows(stats.queuedRows())
                     .setDecodeMicros(stats.decodeMicros())

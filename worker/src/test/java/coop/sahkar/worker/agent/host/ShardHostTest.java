@@ -181,6 +181,7 @@ class ShardHostTest {
                                 options,
                                 this::manifest,
                                 store,
+                                new LoadTests(List.of(), directory, directory, 1),
                                 sources -> new TunneledSources(sources, List.of())),
                         time,
                         new Random(1));

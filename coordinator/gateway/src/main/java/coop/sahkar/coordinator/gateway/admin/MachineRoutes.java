@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.operator.Publication;
 import coop.sahkar.coordinator.operator.PublicationManager;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -39,7 +40,9 @@ public final class MachineRoutes implements AutoCloseable {
         this.time = pool.time();
         this.tools = tools;
         this.fit = new FitRoute(pool, tools);
-        this.publications = new PublicationManager(tools, id -> isServed(pool, id), time);
+        this.publications =
+                new PublicationManager(
+                        tools, id -> isServed(pool, id), id -> coverage(pool, id), time);
         this.adoptions = pool.adoptedModels().map(models -> models.loop(publications));
     }
 
@@ -56,13 +59,14 @@ public final class MachineRoutes implements AutoCloseable {
                 .map(model ->
                         (model.getHolders() > 0
                                         || model.getState() == ModelState.MODEL_STATE_ON_DEMAND)
-                                && !isBeingCopied(pool, modelId));
+                                && !ModelStates.isBeingCopied(coverage(pool, modelId)));
     }
 
-    private static boolean isBeingCopied(GatewayPool pool, String modelId) {
+    private static ModelCoverage coverage(GatewayPool pool, String modelId) {
         return pool.status().getModelsList().stream()
-                .anyMatch(model ->
-                        model.getModelId().equals(modelId) && ModelStates.isBeingCopied(model));
+                .filter(model -> model.getModelId().equals(modelId))
+                .findFirst()
+                .orElse(ModelCoverage.getDefaultInstance());
     }
 
     /** Returns the services by path. */

@@ -84,6 +84,9 @@ public final class WorkerPseudonyms {
                     .flatMap(List::stream)
                     .forEach(stage -> stage.setWorkerId(pseudonym(stage.getWorkerId())));
         }
+        if (!model.getLoadTest().getFailure().isEmpty()) {
+            redacted.getLoadTestBuilder().setFailure(FOR_MEMBERS);
+        }
         if (model.hasCopy()) {
             redacted.getCopyBuilder().clearFile();
         }

@@ -60,9 +60,18 @@ final class FitTable {
                 + "HOURS of a week's %d are covered by the donors' schedules.\n"
                         .formatted(PoolCapacity.WEEK_HOURS)
                 + fits.stream()
+                        .filter(fit -> fit.getUntested() && !fit.getUnknownArchitecture())
+                        .map(fit -> untested(fit) + "\n")
+                        .collect(Collectors.joining())
+                + fits.stream()
                         .filter(fit -> !fit.getShortfall().isEmpty() && fit.getMemorySuffices())
                         .map(fit -> fit.getShortfall() + "\n")
                         .collect(Collectors.joining());
+    }
+
+    static String untested(ModelFit fit) {
+        return "%s has an untested architecture, so it runs whole on one worker, after a load test there; until then its memory is an estimate."
+                .formatted(fit.getName());
     }
 
     private static String typicalTurn(ModelFit fit) {

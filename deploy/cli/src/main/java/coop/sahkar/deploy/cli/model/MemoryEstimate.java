@@ -50,8 +50,21 @@ public final class MemoryEstimate {
         note.accept(describe(client.fit(manifest, 0), client.status()));
     }
 
-    /** A pinned model of the same name is replaced, so its memory counts as free. */
+    /**
+     * Describes a model that is about to be published.
+     *
+     * @throws CommandFailure if no online worker knows its architecture
+     */
     public static String describe(ModelFit fit, PoolStatus pool) {
+        if (fit.getUnknownArchitecture()) {
+            throw new CommandFailure(
+                    ExitCode.FAILED, fit.getShortfall() + " Then publish the model again.");
+        }
+        return (fit.getUntested() ? FitTable.untested(fit) + " " : "") + memory(fit, pool);
+    }
+
+    /** A pinned model of the same name is replaced, so its memory counts as free. */
+    private static String memory(ModelFit fit, PoolStatus pool) {
         PoolCapacity capacity = new PoolCapacity(pool);
         String needed =
                 "It takes about %s of memory in the pool with a context of %d tokens"

@@ -39,8 +39,8 @@ final class ModelReadiness {
      * prints what it waits for.
      *
      * @param replaces whether to wait for the model to get its name too
-     * @throws CommandFailure if the model is withdrawn meanwhile, or is a replacement that fails to
-     *     load
+     * @throws CommandFailure if the model is withdrawn meanwhile, fails its load test, or is a
+     *     replacement that fails to load
      */
     static void awaitServed(
             List<CoordinatorAddress> coordinators,
@@ -57,7 +57,9 @@ final class ModelReadiness {
                 try {
                     ModelCoverage model =
                             coverage(PoolCalls.status(coordinators, transport), modelId);
-                    failed = model.getReplacementFailed();
+                    failed =
+                            model.getReplacementFailed()
+                                    || ModelStates.loadTestFailure(model).isPresent();
                     int missing = missingLayers(model);
                     boolean unloaded = ModelStates.isUnloaded(model);
                     bar.update(
@@ -67,13 +69,7 @@ final class ModelReadiness {
                             || (missing == 0 && !unloaded && !isAboutToTakeName(model, replaces))) {
                         return;
                     }
-                    reason =
-                            model.getExplanation()
-                                    + (model.getCopy().getComplete()
-                                                    && !failed
-                                                    && model.getCopy().getFile().isEmpty()
-                                            ? " The coordinator has a copy, so Ctrl-C stops only this wait."
-                                            : "");
+                    reason = ModelStates.loadTestFailure(model).orElse(waitReason(model));
                 } catch (CommandFailure failure) {
                     if (failure.exitCode() == ExitCode.MODEL_NOT_FOUND) {
                         throw failure;
@@ -88,6 +84,15 @@ final class ModelReadiness {
                 TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
             }
         }
+    }
+
+    private static String waitReason(ModelCoverage model) {
+        boolean copied =
+                model.getCopy().getComplete()
+                        && !model.getReplacementFailed()
+                        && model.getCopy().getFile().isEmpty();
+        return model.getExplanation()
+                + (copied ? " The coordinator has a copy, so Ctrl-C stops only this wait." : "");
     }
 
     private static boolean isAboutToTakeName(ModelCoverage model, boolean replaces) {
@@ -143,24 +148,27 @@ final class ModelReadiness {
         }
     }
 
-    /** States a published model's context; empty if it does not fit, or no coordinator responds. */
-    static Optional<String> describeContext(PoolOptions pool, String modelId) {
+    /** States a published model's measured memory, if any, and its context if it fits. */
+    static void describe(PoolOptions pool, String modelId, Consumer<String> note) {
         try (InferenceClient client = pool.client()) {
             ModelCoverage model =
                     coverage(
                             PoolCalls.status(pool.addresses(), pool.publisherTransport()), modelId);
+            ModelStates.loadTestMemory(model).ifPresent(note);
             if (ModelStates.hasReducedContext(model)) {
-                return Optional.of(MemoryEstimate.reducedContext(model));
+                note.accept(MemoryEstimate.reducedContext(model));
+                return;
             }
             // The status of older coordinators has no context length.
-            return client.models().stream()
+            client.models().stream()
                     .filter(listed ->
                             listed.id().equals(modelId)
                                     && model.getState() != ModelState.MODEL_STATE_UNAVAILABLE)
                     .findFirst()
-                    .map(listed -> "Its context is %d tokens.".formatted(listed.contextLength()));
+                    .map(listed -> "Its context is %d tokens.".formatted(listed.contextLength()))
+                    .ifPresent(note);
         } catch (CommandFailure | InferenceException _) {
-            return Optional.empty();
+            // The model is published all the same.
         }
     }
 

@@ -1,8 +1,5 @@
 package coop.sahkar.deploy.cli.model;
 
-import coop.sahkar.proto.v1.ChangeDefaultsRequest;
-import coop.sahkar.proto.DefaultParameter;
-import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.files.FileErrors;
@@ -29,6 +26,9 @@ import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
+import coop.sahkar.proto.v1.ChangeDefaultsRequest;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
 import coop.sahkar.proto.v1.ModelCoverage;
@@ -546,6 +546,9 @@ public final class ModelsCommand extends Subcommand {
                             coverage.getDefaults())
                     .summary()
                     .forEach(line -> explanations.append("%s: %s\n".formatted(model.name(), line)));
+            ModelStates.loadTestMemory(coverage)
+                    .ifPresent(
+                            test -> explanations.append("%s: %s\n".formatted(model.name(), test)));
             Moves.describe(coverage)
                     .ifPresent(
                             move -> explanations.append("%s: %s\n".formatted(model.name(), move)));

@@ -234,7 +234,7 @@ public final class PublishCommand extends Subcommand {
     }
 
     private void finish(String modelId, ResourceScope lifetime) throws InterruptedException {
-        ModelReadiness.describeContext(pool, modelId).ifPresent(this::note);
+        ModelReadiness.describe(pool, modelId, this::note);
         ModelReadiness.describeDefaults(pool, modelId).forEach(this::note);
         if (stay) {
             note("Serving %s until Ctrl-C.".formatted(modelReference));

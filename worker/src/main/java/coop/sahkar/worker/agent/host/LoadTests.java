@@ -1,0 +1,240 @@
+package coop.sahkar.worker.agent.host;
+
+import coop.sahkar.model.gguf.GgufFile;
+import coop.sahkar.model.gguf.GgufManifest;
+import coop.sahkar.model.gguf.ModelSizes;
+import coop.sahkar.model.gguf.UntestedArchitectures;
+import coop.sahkar.model.store.piece.Cancellation;
+import coop.sahkar.model.store.piece.StoreException;
+import coop.sahkar.worker.agent.config.WorkerOptions;
+import coop.sahkar.worker.llama.LlamaArchitectures;
+import coop.sahkar.worker.llama.LlamaLibrary;
+import coop.sahkar.worker.llama.LoadTest;
+import coop.sahkar.worker.stage.StageException;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SequencedMap;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs the {@link LoadTest} of an {@linkplain UntestedArchitectures untested architecture} in a
+ * child process, before the worker's own process opens the file. Results are remembered until the
+ * worker restarts, so a shard's retries start no further process. Thread-safe.
+ */
+public final class LoadTests {
+    private static final Logger LOG = LoggerFactory.getLogger(LoadTests.class);
+    private static final Duration MIN_TIMEOUT = Duration.ofMinutes(5);
+
+    /**
+     * A file that does not fit into the page cache is read several times, maybe from a hard disk.
+     */
+    private static final long MIN_BYTES_PER_SECOND = 10_000_000;
+
+    private static final int MAX_RESULTS = 64;
+
+    /** The child prints this line once it has loaded the library, and then one of the others. */
+    private static final String STARTED = "load test started";
+
+    private static final Pattern PASSED = Pattern.compile("load test passed: (\\d+) (\\d+) (\\d+)");
+    private static final Pattern FAILED = Pattern.compile("load test failed: (.*)");
+
+    private final List<String> architectures;
+    private final Path libraryFolder;
+    private final Path log;
+    private final int threads;
+
+    /** Tests run one at a time, since their memory is not counted. */
+    private final ReentrantLock running = new ReentrantLock();
+
+    /** By model id. Guarded by this. */
+    private final SequencedMap<String, Result> results = new LinkedHashMap<>();
+
+    private sealed interface Result {}
+
+    /** The sizes hold for a KV cache of up to {@code kvCells} positions. */
+    private record Passed(LoadTest.Sizes sizes, int kvCells) implements Result {}
+
+    private record Failed(String reason) implements Result {}
+
+    /**
+     * Creates the tester of one llama.cpp library.
+     *
+     * @param known the architectures that the library knows
+     * @param data the worker's data folder, which gets the output of the last test
+     */
+    LoadTests(Collection<String> known, Path libraryFolder, Path data, int threads) {
+        this.architectures = known.stream().filter(UntestedArchitectures::contains).toList();
+        this.libraryFolder = libraryFolder;
+        this.log = data.resolve("load-test.log");
+        this.threads = threads;
+    }
+
+    /** Creates the tester of a worker's library. */
+    public static LoadTests of(LlamaLibrary library, WorkerOptions options) {
+        return new LoadTests(
+                LlamaArchitectures.of(library),
+                LoadTest.folderOf(library),
+                options.data(),
+                options.threads());
+    }
+
+    /** The untested architectures that the library knows. */
+    public List<String> architectures() {
+        return architectures;
+    }
+
+    /** Why a model has failed its test; empty if it has not, or might pass another. */
+    synchronized Optional<String> failure(String modelId) {
+        return results.get(modelId) instanceof Failed(String reason)
+                ? Optional.of(reason)
+                : Optional.empty();
+    }
+
+    /** Fails for a model that is not worth downloading, because it cannot pass. */
+    void checkBeforeDownload(GgufManifest manifest) throws StoreException {
+        String architecture = manifest.architecture();
+        if (UntestedArchitectures.contains(architecture) && !architectures.contains(architecture)) {
+            throw new StoreException(
+                    "this worker's llama.cpp does not know the architecture %s; run 'sahkar llama' there, and restart it"
+                            .formatted(architecture));
+        }
+        Optional<String> failure = failure(manifest.id());
+        if (failure.isPresent()) {
+            throw new StoreException(failure.get());
+        }
+    }
+
+    /**
+     * Tests the file of a model unless it has been tested; empty if its architecture needs no test.
+     *
+     * @param kvCells the largest KV cache that the model will be opened with
+     * @throws StoreException if the model fails, or the test does not finish
+     * @throws java.util.concurrent.CancellationException if cancelled
+     */
+    Optional<LoadTest.Sizes> test(
+            GgufManifest manifest, Path file, int kvCells, Cancellation cancellation)
+            throws StoreException, InterruptedException {
+        if (!UntestedArchitectures.contains(manifest.architecture())) {
+            return Optional.empty();
+        }
+        running.lockInterruptibly();
+        try {
+            Optional<Result> known = remembered(manifest.id(), kvCells);
+            Result result =
+                    known.isPresent() ? known.get() : run(manifest, file, kvCells, cancellation);
+            remember(manifest.id(), result);
+            return switch (result) {
+                case Passed passed -> Optional.of(passed.sizes());
+                case Failed(String reason) -> throw new StoreException(reason);
+            };
+        } catch (IOException e) {
+            throw new StoreException("the load test cannot be started: " + e, e);
+        } finally {
+            running.unlock();
+        }
+    }
+
+    private synchronized Optional<Result> remembered(String modelId, int kvCells) {
+        return Optional.ofNullable(results.get(modelId))
+                .filter(result -> !(result instanceof Passed passed && passed.kvCells() < kvCells));
+    }
+
+    private synchronized void remember(String modelId, Result result) {
+        results.putLast(modelId, result);
+        if (results.size() > MAX_RESULTS) {
+            results.pollFirstEntry();
+        }
+    }
+
+    private Result run(GgufManifest manifest, Path file, int kvCells, Cancellation cancellation)
+            throws IOException, InterruptedException, StoreException {
+        LOG.info(
+                "testing {}, since its architecture {} is untested",
+                manifest.shortId(),
+                manifest.architecture());
+        Duration timeout = MIN_TIMEOUT.plusSeconds(manifest.fileBytes() / MIN_BYTES_PER_SECOND);
+        Map<String, String> environment =
+                Map.of(
+                        "SAHKAR_PROBE_RELEASE", libraryFolder.toString(),
+                        "SAHKAR_PROBE_MODEL", file.toString(),
+                        "SAHKAR_PROBE_KV_CELLS", Integer.toString(kvCells),
+                        "SAHKAR_PROBE_THREADS", Integer.toString(threads));
+        Optional<ChildJvm.Exit> exit =
+                ChildJvm.run(LoadTests.class, environment, log, timeout, cancellation::isCancelled);
+        cancellation.throwIfCancelled();
+        if (exit.isEmpty()) {
+            return failed("it did not finish within %d minutes".formatted(timeout.toMinutes()));
+        }
+        return interpret(exit.get(), kvCells);
+    }
+
+    private static Result interpret(ChildJvm.Exit exit, int kvCells) throws StoreException {
+        Matcher sizes = PASSED.matcher(exit.output());
+        if (sizes.find()) {
+            return new Passed(
+                    new LoadTest.Sizes(
+                            Long.parseLong(sizes.group(1)),
+                            Long.parseLong(sizes.group(2)),
+                            Integer.parseInt(sizes.group(3))),
+                    kvCells);
+        }
+        if (exit.wasKilled()
+                || !exit.output().contains(STARTED)
+                || BackendProbe.OUT_OF_MEMORY.matcher(exit.output()).find()) {
+            throw new StoreException(
+                    "the load test was stopped, or ran out of memory; see load-test.log in the worker's data folder");
+        }
+        Matcher reason = FAILED.matcher(exit.output());
+        return failed(
+                reason.find()
+                        ? reason.group(1)
+                        : "llama.cpp crashed (%s)".formatted(exit.causeAfter(STARTED)));
+    }
+
+    /** The remedy comes first, because a coordinator shortens long messages. */
+    private static Failed failed(String reason) {
+        return new Failed(
+                "the model failed its load test, and needs another file or a newer llama.cpp ('sahkar llama' on the worker): "
+                        + reason);
+    }
+
+    /** The child process. It halts, because a library may crash in its exit handlers. */
+    static void main() throws StageException, IOException {
+        ChildJvm.haltWithParent();
+        Path file = Path.of(System.getenv("SAHKAR_PROBE_MODEL"));
+        LlamaLibrary library =
+                LlamaLibrary.inDirectory(Path.of(System.getenv("SAHKAR_PROBE_RELEASE")));
+        try (GgufFile header = GgufFile.open(file)) {
+            System.out.println(STARTED);
+            LoadTest.Sizes sizes =
+                    LoadTest.run(
+                            library,
+                            file,
+                            ModelSizes.of(header).footprint(),
+                            Integer.parseInt(System.getenv("SAHKAR_PROBE_KV_CELLS")),
+                            Integer.parseInt(System.getenv("SAHKAR_PROBE_THREADS")));
+            System.out.println(
+                    "load test passed: "
+                            + sizes.kvBytesPerPosition()
+                            + " "
+                            + sizes.stateBytes()
+                            + " "
+                            + sizes.activationsPerRow());
+            Runtime.getRuntime().halt(0);
+        } catch (StageException | RuntimeException e) {
+            String reason = String.valueOf(e.getMessage()).replace(file.toString(), "the file");
+            System.out.println("load test failed: " + reason);
+            Runtime.getRuntime().halt(ChildJvm.EXIT_ERROR);
+        }
+    }
+}
