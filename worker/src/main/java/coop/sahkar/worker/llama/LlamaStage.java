@@ -85,15 +85,7 @@ public final class LlamaStage implements Stage {
         boolean tail = span.isTail(blockCount);
         int vocabulary = span.isHead() || tail ? model.vocabulary().size() : 0;
         separateCaches = model.needsSeparateCaches();
-        StreamRows streamRows =
-                model.rowVectors() > model.residualStreams()
-                        ? new StreamRows(
-                                library.contexts(),
-                                model.width(),
-                                model.residualStreams(),
-                                options.maxRows(),
-                                arena)
-                        : null;
+        StreamRows streamRows = newStreamRows(options.maxRows());
         injector =
                 new HiddenStateInjector(
                         model,
@@ -140,6 +132,13 @@ public final class LlamaStage implements Stage {
         images = new ImageSpans[options.maxSequences()];
         Arrays.fill(images, ImageSpans.NONE);
         mtp = tail ? MtpDrafter.open(model, context, options, arena) : null;
+    }
+
+    private @Nullable StreamRows newStreamRows(int maxRows) {
+        int streams = model.residualStreams();
+        return model.rowVectors() > streams
+                ? new StreamRows(library.contexts(), model.width(), streams, maxRows, arena)
+                : null;
     }
 
     private HiddenStateTap newTap(boolean tail, long bytes, @Nullable StreamRows streamRows) {
