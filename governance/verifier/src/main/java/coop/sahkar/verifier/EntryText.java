@@ -106,15 +106,9 @@ public final class EntryText {
             case "withdraw" -> "withdrew {subject}, effective {effective_at}";
             case "cancel_withdrawal" -> "cancelled the withdrawal of {subject}";
             case "remove_model" -> "removed model {subject}";
-            case "draft_model" ->
-                    "set the draft model of {subject} to "
-                            + (entry.has("value") ? "{value}" : "none");
-            case "context_length" ->
-                    "set the context length of {subject} to "
-                            + (entry.has("value") ? "{value}" : "the policy's");
-            case "defaults" ->
-                    "set the request defaults of {subject} to "
-                            + (entry.has("value") ? "{value}" : "none");
+            case "draft_model" -> setting(entry, "draft model", "none");
+            case "context_length" -> setting(entry, "context length", "the policy's");
+            case "defaults" -> setting(entry, "request defaults", "none");
             case "pinned" ->
                     entry.text("value").equals("on") ? "pinned {subject}" : "unpinned {subject}";
             case "move_name" -> "moved a model's name to {subject}";
@@ -169,5 +163,10 @@ public final class EntryText {
                     BigDecimal.valueOf(LedgerReplay.sum(entry.amounts(field)), 6).toPlainString();
             default -> entry.text(field);
         };
+    }
+
+    private static String setting(LogEntry entry, String name, String unset) {
+        return "set the %s of {subject} to %s"
+                .formatted(name, entry.has("value") ? "{value}" : unset);
     }
 }

@@ -75,9 +75,7 @@ final class ActionRecorder {
             case WithdrawModel withdraw -> append(action(Action.REMOVE_MODEL, withdraw.modelId()));
             case SetDraftModel set ->
                     modelSetting(Action.DRAFT_MODEL, set.modelId(), ModelRecord::draftModelId);
-            case SetContextLength set ->
-                    modelSetting(
-                            Action.CONTEXT_LENGTH, set.modelId(), ActionRecorder::contextLength);
+            case SetContextLength set -> contextLength(set.modelId());
             case Command.ChangeDefaults change ->
                     modelSetting(Action.DEFAULTS, change.modelId(), ModelRecord::defaults);
             case SetPinned set ->
@@ -143,8 +141,11 @@ final class ActionRecorder {
                                 .put("effective_at", notice.withdrawnAtMillis()));
     }
 
-    private static String contextLength(ModelRecord model) {
-        return model.contextTokens() == 0 ? "" : Integer.toString(model.contextTokens());
+    private PoolState contextLength(String modelId) {
+        return modelSetting(
+                Action.CONTEXT_LENGTH,
+                modelId,
+                model -> model.contextTokens() == 0 ? "" : Integer.toString(model.contextTokens()));
     }
 
     private PoolState exclusion(Exclusion exclusion) {
