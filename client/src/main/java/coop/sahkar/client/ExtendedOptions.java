@@ -1,10 +1,10 @@
 package coop.sahkar.client;
 
-import java.util.Objects;
-import java.util.Set;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;

@@ -1,8 +1,7 @@
 package coop.sahkar.client;
 
-import org.jspecify.annotations.Nullable;
-import java.util.Collections;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -12,6 +11,7 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sampling and length options of a request. The client only rejects negative counts; the pool

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
@@ -77,6 +76,7 @@ import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.ModelCopy;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;

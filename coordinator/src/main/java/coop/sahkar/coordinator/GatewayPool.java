@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
@@ -25,6 +24,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ListFitsReply;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;

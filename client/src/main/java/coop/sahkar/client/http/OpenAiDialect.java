@@ -1,7 +1,5 @@
 package coop.sahkar.client.http;
 
-import java.util.stream.Stream;
-import java.util.Set;
 import coop.sahkar.client.AnswerFormat;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.GenerationOptions;
@@ -16,8 +14,10 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**

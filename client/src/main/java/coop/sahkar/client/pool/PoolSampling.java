@@ -1,6 +1,5 @@
 package coop.sahkar.client.pool;
 
-import java.util.stream.Stream;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import coop.sahkar.client.GenerationOptions;
@@ -17,6 +16,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /** Converts sampling options to protobuf, and logprobs from it. */
 final class PoolSampling {

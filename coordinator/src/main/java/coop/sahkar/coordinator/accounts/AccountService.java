@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.accounts;
 
-import java.util.Map;
-import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -9,6 +7,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
+import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.PutAccount;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
@@ -30,6 +29,7 @@ import coop.sahkar.governance.record.SegmentSource;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.command.Command;
@@ -13,6 +12,7 @@ import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.Barrier;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
+import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.CloseProposal;
 import coop.sahkar.coordinator.state.command.Command.CompletePublication;

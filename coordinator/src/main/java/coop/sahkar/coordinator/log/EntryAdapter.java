@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.proto.v1.DefaultsEntry;
-import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
@@ -10,6 +8,7 @@ import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
@@ -23,6 +22,7 @@ import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.ContextLengthEntry;
 import coop.sahkar.proto.v1.CoordinatorEntry;
+import coop.sahkar.proto.v1.DefaultsEntry;
 import coop.sahkar.proto.v1.DraftModelEntry;
 import coop.sahkar.proto.v1.ModelUseEntry;
 import coop.sahkar.proto.v1.NamedTextEntry;

@@ -2,10 +2,10 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.model.gguf.MetadataBuilder;
-import coop.sahkar.model.gguf.Metadata;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufTensor;
+import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.model.gguf.MetadataBuilder;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;

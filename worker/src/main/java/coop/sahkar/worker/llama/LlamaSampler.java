@@ -118,8 +118,8 @@ final class LlamaSampler implements TokenSampler {
         if (reasoning != null) {
             reasoning.advanceTo(position, history);
             forced = reasoning.forcedToken();
-            if (lazyGrammar) { // The limit may have cut off a tool call that was drafted in
-                               // reasoning.
+            if (lazyGrammar) {
+                // The limit may have cut off a tool call that was drafted in reasoning.
                 grammarFrom = Math.max(grammarFrom, reasoning.afterLastForced());
             }
         }

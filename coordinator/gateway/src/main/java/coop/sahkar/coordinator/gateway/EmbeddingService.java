@@ -1,14 +1,12 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
 import coop.sahkar.coordinator.gateway.completion.InputLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
@@ -26,6 +24,8 @@ import coop.sahkar.coordinator.gateway.ollama.OllamaModels;
 import coop.sahkar.coordinator.gateway.ollama.OllamaService;
 import coop.sahkar.coordinator.gateway.openai.EmbeddingRequest;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.GenerateRequest;

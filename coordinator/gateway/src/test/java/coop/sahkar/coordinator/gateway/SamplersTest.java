@@ -2,16 +2,16 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.util.Map;
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
-import coop.sahkar.proto.ReasoningBudgets;
-import coop.sahkar.proto.ModelDefaults;
 import com.google.protobuf.TextFormat;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.ExtendedSampling;
+import coop.sahkar.proto.ModelDefaults;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;

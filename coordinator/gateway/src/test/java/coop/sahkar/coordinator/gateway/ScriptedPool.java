@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.gateway;
 
-import java.util.function.Function;
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.FakeLog;
@@ -32,6 +30,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -49,6 +48,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CopyOnWriteArraySet;
+import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 

@@ -2,11 +2,11 @@ package coop.sahkar.coordinator.state.rules;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.state.CoordinatorRecord;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.log.ManifestReader;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;

@@ -2,13 +2,13 @@ package coop.sahkar.model.capacity;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.util.List;
-import coop.sahkar.proto.ModelDefaults;
 import com.google.protobuf.ByteString;
 import coop.sahkar.model.gguf.MetadataBuilder;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
+import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 

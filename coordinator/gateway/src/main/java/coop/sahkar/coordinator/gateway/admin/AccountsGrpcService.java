@@ -1,7 +1,5 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import coop.sahkar.proto.v1.ChangeDefaultsReply;
-import coop.sahkar.proto.v1.ChangeDefaultsRequest;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
@@ -17,6 +15,8 @@ import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.proto.v1.AccountUsage;
 import coop.sahkar.proto.v1.AccountsGrpc;
+import coop.sahkar.proto.v1.ChangeDefaultsReply;
+import coop.sahkar.proto.v1.ChangeDefaultsRequest;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;
 import coop.sahkar.proto.v1.ExcludeWorkerReply;

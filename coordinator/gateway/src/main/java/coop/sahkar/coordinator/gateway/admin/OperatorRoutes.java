@@ -1,9 +1,5 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import java.util.stream.Collectors;
-import tools.jackson.databind.JsonNode;
-import java.util.HashMap;
-import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpMethod;
@@ -22,9 +18,11 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -32,6 +30,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -15,6 +14,7 @@ import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.model.capacity.StatusFields;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.tls.NodeTls;

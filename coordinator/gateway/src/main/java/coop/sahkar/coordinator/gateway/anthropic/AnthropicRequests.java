@@ -1,8 +1,5 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
-import coop.sahkar.coordinator.gateway.request.SharedParameters;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -10,6 +7,9 @@ import coop.sahkar.coordinator.gateway.request.AssistantPrefill;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ResponseFormat;
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.proto.Problem;
 import java.util.List;
 import java.util.function.Predicate;

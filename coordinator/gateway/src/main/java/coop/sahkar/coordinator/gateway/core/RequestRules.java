@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.gateway.core;
 
-import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;

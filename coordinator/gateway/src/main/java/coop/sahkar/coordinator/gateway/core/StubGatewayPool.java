@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.core;
 
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.operator.AdoptedModels;
@@ -16,6 +15,7 @@ import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ListFitsReply;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.SignedTicket;
 import java.net.InetSocketAddress;

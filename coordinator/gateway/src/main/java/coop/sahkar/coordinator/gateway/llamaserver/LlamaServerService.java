@@ -1,8 +1,5 @@
 package coop.sahkar.coordinator.gateway.llamaserver;
 
-import coop.sahkar.proto.ModelDefaults;
-import coop.sahkar.coordinator.gateway.request.SharedParameters;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -18,7 +15,10 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.security.SecureRandom;

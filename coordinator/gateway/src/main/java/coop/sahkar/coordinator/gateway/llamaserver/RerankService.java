@@ -1,13 +1,11 @@
 package coop.sahkar.coordinator.gateway.llamaserver;
 
-import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import coop.sahkar.coordinator.gateway.completion.EmbeddingBatch;
 import coop.sahkar.coordinator.gateway.completion.InputLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -22,6 +20,8 @@ import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;

@@ -1,9 +1,5 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
-import java.util.ArrayList;
-import coop.sahkar.proto.DefaultParameter;
-import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.GatewayPool;
@@ -12,10 +8,14 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Sunset;
 import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;

@@ -1,10 +1,5 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
-import coop.sahkar.proto.ModelDefaults;
-import java.util.Objects;
-import java.util.ArrayList;
-import coop.sahkar.coordinator.gateway.request.SharedParameters;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -15,8 +10,13 @@ import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ReasoningBudgetReader;
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
+import coop.sahkar.proto.ModelDefaults;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;

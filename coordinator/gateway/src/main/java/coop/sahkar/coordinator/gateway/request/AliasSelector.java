@@ -2,10 +2,6 @@ package coop.sahkar.coordinator.gateway.request;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
-import coop.sahkar.proto.v1.ModelDefaultsStatus;
-import coop.sahkar.proto.v1.ResumePoint;
-import coop.sahkar.proto.Ticket;
-import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -13,10 +9,14 @@ import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.proto.ModelDefaults;
+import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.ResumePoint;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import java.util.ArrayList;
 import java.util.Collections;

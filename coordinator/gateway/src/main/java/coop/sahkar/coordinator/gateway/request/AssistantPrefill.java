@@ -1,12 +1,12 @@
 package coop.sahkar.coordinator.gateway.request;
 
-import java.util.List;
-import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
+import java.util.List;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ObjectNode;
 

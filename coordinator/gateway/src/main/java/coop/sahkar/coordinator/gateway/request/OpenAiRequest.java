@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.gateway.request;
 
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;

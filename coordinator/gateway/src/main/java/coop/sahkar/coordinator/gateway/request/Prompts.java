@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.gateway.request;
 
-import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.proto.v1.GenerateRequest;

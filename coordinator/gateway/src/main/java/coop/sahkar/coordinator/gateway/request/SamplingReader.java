@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.gateway.request;
 
-import java.util.ArrayList;
-import coop.sahkar.proto.v1.GenerateRequest;
-import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;

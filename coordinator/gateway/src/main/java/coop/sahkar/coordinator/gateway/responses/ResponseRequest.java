@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import coop.sahkar.coordinator.gateway.request.SharedParameters;
-import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ResponseFormat;
+import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
+import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;
 import coop.sahkar.proto.Problem;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

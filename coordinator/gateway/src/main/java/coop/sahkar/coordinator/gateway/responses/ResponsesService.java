@@ -1,8 +1,5 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import java.util.Set;
-import coop.sahkar.proto.DefaultParameter;
-import coop.sahkar.proto.ModelDefaults;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
@@ -19,11 +16,14 @@ import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.gateway.completion;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.linecorp.armeria.common.AggregatedHttpResponse;
-import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -12,6 +11,7 @@ import coop.sahkar.coordinator.gateway.openai.CompletionJson;
 import coop.sahkar.coordinator.gateway.openai.OpenAiFormatFixture;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.testing.ManualTime;
 import java.time.Duration;

@@ -2,13 +2,13 @@ package coop.sahkar.coordinator.gateway.completion;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.openai.CompletionJson;
 import coop.sahkar.coordinator.gateway.openai.OpenAiFormatFixture;
+import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.testing.ManualTime;
 import java.time.Duration;
 import org.junit.jupiter.params.ParameterizedTest;

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
@@ -7,7 +8,6 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import coop.sahkar.deploy.terminal.Table;
 
 /**
  * Describes a model's request defaults.

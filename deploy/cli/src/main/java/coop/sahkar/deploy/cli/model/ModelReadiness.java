@@ -1,7 +1,6 @@
 package coop.sahkar.deploy.cli.model;
 
 import coop.sahkar.base.ModelNames;
-import java.util.stream.Stream;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
@@ -24,6 +23,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /** Waits until all layers of a model are served, and shows a progress bar. */
 final class ModelReadiness {

@@ -29,7 +29,7 @@ record SourceWithMtpFile(Source model, long modelBytes, Optional<Source> mtp) im
             throw new SourceException(SourceException.Kind.MISSING_PIECE, "it has no MTP file");
         }
         try {
-            Piece inFile = piece.withOffset(piece.offset() - modelBytes);
+            Piece inFile = piece.relativeTo(modelBytes);
             mtp.get().read(modelId, inFile, from, sink, cancellation);
         } catch (SourceException e) {
             // The server remains a source of the model's own tensors.

@@ -49,8 +49,9 @@ public record Piece(String name, long offset, long bytes, String sha256) {
         return new Piece(name, offset, bytes, UNKNOWN_SHA256);
     }
 
-    public Piece withOffset(long newOffset) {
-        return new Piece(name, newOffset, bytes, sha256);
+    /** Returns this piece with an offset that counts from {@code start}. */
+    public Piece relativeTo(long start) {
+        return new Piece(name, offset - start, bytes, sha256);
     }
 
     /** Returns the piece's name for error messages. */

@@ -65,7 +65,7 @@ public final class ModelWithMtp extends ModelWithSidecar {
                 pieces.stream().filter(piece -> piece.offset() < start).toList(),
                 pieces.stream()
                         .filter(piece -> piece.offset() >= start)
-                        .map(piece -> piece.withOffset(piece.offset() - start))
+                        .map(piece -> piece.relativeTo(start))
                         .toList());
     }
 }
