@@ -285,7 +285,7 @@ public enum Architecture {
     }
 
     /** A way in which an architecture differs from llama. */
-    private interface Property {}
+    interface Property {}
 
     private enum Flag implements Property {
         /** llama.cpp does not fall back to the token embedding if the output matrix is missing. */

@@ -20,6 +20,7 @@ import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.BooleanNode;
 
 /**
  * Well-known request parameters that the gateway does not apply. Unless its value is neutral, each
@@ -61,11 +62,11 @@ public final class UnsupportedParameters {
     private static final Set<Endpoint> POOLING = Set.of(EMBEDDINGS, RERANK);
     private static final Set<Endpoint> INFERENCE = with(GENERATION, EMBEDDINGS, RERANK);
 
-    private static final Predicate<JsonNode> NEVER = _ -> false;
-    private static final Predicate<JsonNode> TRUE = v -> v.isBoolean() && v.booleanValue();
+    private static final Predicate<JsonNode> NEVER = UnsupportedParameters::never;
+    private static final Predicate<JsonNode> TRUE = BooleanNode.TRUE::equals;
     private static final Predicate<JsonNode> OFF = UnsupportedParameters::isOff;
     private static final Predicate<JsonNode> OFF_OR_ONE = OFF.or(number(1));
-    private static final Predicate<JsonNode> NOT_POSITIVE = v -> v.isNumber() && v.asDouble(1) <= 0;
+    private static final Predicate<JsonNode> NOT_POSITIVE = UnsupportedParameters::isNotPositive;
 
     private static final List<Row> REJECTED =
             List.of(
@@ -240,6 +241,14 @@ public final class UnsupportedParameters {
 
     private static Predicate<JsonNode> number(int neutral) {
         return v -> v.isNumber() && v.asDouble(Double.NaN) == neutral;
+    }
+
+    private static boolean never(JsonNode unused) {
+        return false;
+    }
+
+    private static boolean isNotPositive(JsonNode value) {
+        return value.isNumber() && value.asDouble(1) <= 0;
     }
 
     /** True for false, zero, a blank string, and an empty array or object. */

@@ -23,7 +23,7 @@ enum SidecarKind {
             return !MtpFile.hasBlock(model);
         }
 
-        /** {@code X-MTP-Q8_0.gguf} may also be a complete model. */
+        // X-MTP-Q8_0.gguf may also be a complete model.
         @Override
         boolean isSidecar(GgufModel file) {
             return MtpFile.isBlockOnly(file) || !MtpFile.hasBlock(file);
