@@ -170,9 +170,16 @@ class ShardTest {
                 ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
                 assertThat(plan.sourceTensors().stream().mapToLong(TensorEntry::bytes).sum())
                         .isEqualTo(sizes.footprint().withoutMtp().weightBytes(span));
+                List<ShardTensor> keyWeights = ForwardedKv.placeholders(manifest, span);
+                assertThat(keyWeights)
+                        .hasSize(
+                                architecture == Architecture.MISTRAL_LARGE4 && !span.isHead()
+                                        ? 2
+                                        : 0);
                 long zeros =
                         plan.tensors().stream()
                                 .filter(ShardTensor.Zero.class::isInstance)
+                                .filter(zero -> !keyWeights.contains(zero))
                                 .mapToLong(zero -> zero.type().bytes(zero.shape()))
                                 .sum();
                 assertThat(zeros)
