@@ -3,9 +3,8 @@ package coop.sahkar.coordinator.operator;
 import coop.sahkar.coordinator.operator.OperatorTools.ProgressListener;
 import coop.sahkar.coordinator.operator.OperatorTools.PublishedModel;
 import coop.sahkar.coordinator.operator.Publication.Step;
-import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.LoadTestMessages;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.v1.ModelCoverage;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -32,7 +31,7 @@ public final class PublicationManager implements AutoCloseable {
 
     private final OperatorTools tools;
     private final Function<String, Optional<Boolean>> readiness;
-    private final Function<String, ModelCoverage> coverage;
+    private final LoadTestMessages loadTests;
     private final Time time;
 
     /** Models are read one at a time, because a vocabulary takes much of a coordinator's memory. */
@@ -48,16 +47,15 @@ public final class PublicationManager implements AutoCloseable {
      *
      * @param readiness tells whether all layers of a model id are served; empty for an unknown
      *     model
-     * @param coverage the state of a model id, with its load test
      */
     public PublicationManager(
             OperatorTools tools,
             Function<String, Optional<Boolean>> readiness,
-            Function<String, ModelCoverage> coverage,
+            LoadTestMessages loadTests,
             Time time) {
         this.tools = tools;
         this.readiness = readiness;
-        this.coverage = coverage;
+        this.loadTests = loadTests;
         this.time = time;
     }
 
@@ -183,7 +181,7 @@ public final class PublicationManager implements AutoCloseable {
         private void awaitWorkers(String modelId) throws InterruptedException {
             Optional<Boolean> served = readiness.apply(modelId);
             while (served.isPresent() && !served.get()) {
-                Optional<String> failure = ModelStates.loadTestFailure(coverage.apply(modelId));
+                Optional<String> failure = loadTests.failure(modelId);
                 if (failure.isPresent()) {
                     fail(failure.get());
                     return;
@@ -192,7 +190,7 @@ public final class PublicationManager implements AutoCloseable {
                 served = readiness.apply(modelId);
             }
             if (served.isPresent()) {
-                ModelStates.loadTestMemory(coverage.apply(modelId)).ifPresent(this::onNotice);
+                loadTests.memory(modelId).ifPresent(this::onNotice);
                 advanceTo(Step.SERVED);
             } else {
                 fail("It was withdrawn from the pool.");
