@@ -39,6 +39,13 @@ class DocumentationTest {
     private static final Pattern TEST_CLASS =
             Pattern.compile("\\b[A-Z]\\w*[a-z]\\w*(?:Test|IT)\\b");
 
+    /** An abbreviated commit hash, unless it ends a build id or is an invitation's id. */
+    private static final Pattern COMMIT =
+            Pattern.compile("(?<!\\d{12}\\.|inv-)\\b(?=\\d*[a-f])(?=[a-f]*\\d)[0-9a-f]{7,12}\\b");
+
+    private static final Pattern PRODUCT_TEXT =
+            Pattern.compile(".*\\.(java|js|html|sh|ps1|cmd)|sahkar|README");
+
     private static final int MAX_WORDS_PER_PAGE = 2500;
 
     /** Options of other programs that the documentation mentions. */
@@ -66,6 +73,8 @@ class DocumentationTest {
 
     /** It lists every route, but describes none. */
     private static final String ACCESS_PAGE = "docs/access.md";
+
+    private static final String UPGRADE_PAGE = "docs/upgrade.md";
 
     private static List<Page> pages = List.of();
     private static Commands commands = new Commands();
@@ -123,6 +132,35 @@ class DocumentationTest {
             }
         }
         assertThat(named).as("test classes; name them in docs/internals instead").isEmpty();
+    }
+
+    /** Users know a release by its version. Link targets count too. */
+    @Test
+    void onlyTheUpgradePageNamesCommits() throws IOException {
+        List<String> named = new ArrayList<>();
+        for (Page page : pages) {
+            if (page.isForUsers() && !page.file().endsWith(UPGRADE_PAGE)) {
+                commitsIn(page.text()).forEach(commit -> named.add(page.file() + ": " + commit));
+            }
+        }
+        // Code has other hexadecimal numbers, so only the commits of releases count there.
+        Set<String> released = commitsIn(Files.readString(Page.ROOT.resolve(UPGRADE_PAGE)));
+        assertThat(released).isNotEmpty();
+        for (Path file : SourceIndex.filesIn("src/main")) {
+            if (PRODUCT_TEXT.matcher(file.getFileName().toString()).matches()) {
+                released.stream()
+                        .filter(Files.readString(file)::contains)
+                        .forEach(commit -> named.add(file + ": " + commit));
+            }
+        }
+        assertThat(named).as("commits; name a version, or link to %s", UPGRADE_PAGE).isEmpty();
+    }
+
+    private static Set<String> commitsIn(String text) {
+        return COMMIT.matcher(text)
+                .results()
+                .map(MatchResult::group)
+                .collect(Collectors.toCollection(TreeSet::new));
     }
 
     @Test

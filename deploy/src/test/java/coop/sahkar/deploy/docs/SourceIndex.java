@@ -7,6 +7,7 @@ import coop.sahkar.governance.vote.VotingRules;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -45,23 +46,34 @@ final class SourceIndex {
 
     static SourceIndex read() throws IOException {
         Map<String, String> all = new TreeMap<>();
-        try (Stream<Path> folders =
+        for (Path file : filesIn("src")) {
+            if (isSource(file)) {
+                String name = file.getFileName().toString().replaceFirst("\\..*", "");
+                all.merge(name, Files.readString(file), (one, other) -> one + "\n" + other);
+            }
+        }
+        return new SourceIndex(all);
+    }
+
+    /** Lists the files below this folder of every module. */
+    static List<Path> filesIn(String folder) throws IOException {
+        List<Path> all = new ArrayList<>();
+        try (Stream<Path> sources =
                 Files.find(
                         Page.ROOT,
                         3,
                         (path, _) ->
                                 path.endsWith("src")
                                         && Files.exists(path.resolveSibling("pom.xml")))) {
-            for (Path folder : folders.toList()) {
-                try (Stream<Path> files = Files.walk(folder)) {
-                    for (Path file : files.filter(SourceIndex::isSource).toList()) {
-                        String name = file.getFileName().toString().replaceFirst("\\..*", "");
-                        all.merge(name, Files.readString(file), (one, other) -> one + "\n" + other);
-                    }
+            for (Path source : sources.toList()) {
+                try (Stream<Path> files = Files.walk(source)) {
+                    files.filter(file -> file.startsWith(source.resolveSibling(folder)))
+                            .filter(Files::isRegularFile)
+                            .forEach(all::add);
                 }
             }
         }
-        return new SourceIndex(all);
+        return all;
     }
 
     private static boolean isSource(Path file) {
