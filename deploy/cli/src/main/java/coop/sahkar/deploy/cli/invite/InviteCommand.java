@@ -137,7 +137,7 @@ public final class InviteCommand extends Subcommand {
             note(
                     "The link works only on the coordinator's machine. To invite others, "
                             + Advice.OPEN_LOCAL_POOL.text()
-                            + "; a server needs a public name (docs/pool.md).");
+                            + "; a server needs a public name (docs/found.md).");
         }
         if (link.startsWith("http:")) {
             note(
