@@ -12,6 +12,9 @@ import java.util.Optional;
 
 /** One attempt to serve a request with one provider; tracks its timeouts, timings and usage. */
 final class Attempt {
+    /** How often a stalled attempt checks whether another provider has become ready. */
+    private static final Duration STALL_CHECK_INTERVAL = Duration.ofMillis(250);
+
     private final Candidate candidate;
     private final Answer response;
     private final Need need;
@@ -22,6 +25,7 @@ final class Attempt {
     private final long startMillis;
     private final long startNanos;
     private long lastActivityNanos;
+    private long nextStallCheckNanos;
     private Optional<Duration> timeToFirstText = Optional.empty();
     private boolean ended;
 
@@ -36,6 +40,7 @@ final class Attempt {
         this.startMillis = time.monotonicMillis();
         this.startNanos = time.nanoTime();
         this.lastActivityNanos = startNanos;
+        this.nextStallCheckNanos = startNanos;
         dispatcher.listener().asked(candidate.pair().provider(), candidate.pair().model());
     }
 
@@ -62,6 +67,23 @@ final class Attempt {
     Duration remainingTimeout() {
         long elapsedNanos = time.nanoTime() - (hasText() ? lastActivityNanos : startNanos);
         return (hasText() ? timeouts.silence() : timeouts.first()).minusNanos(elapsedNanos);
+    }
+
+    /** Returns whether the provider has made no progress for the client's limit. */
+    boolean checkStalled() {
+        nextStallCheckNanos = time.nanoTime() + STALL_CHECK_INTERVAL.toNanos();
+        return response.timeUntilStalled(dispatcher.stallLimit()).toNanos() <= 0;
+    }
+
+    /** Returns how long to wait for an event before the timeouts and the stall are checked. */
+    Duration timeUntilCheck() {
+        Duration stall =
+                Duration.ofNanos(
+                        Math.max(
+                                response.timeUntilStalled(dispatcher.stallLimit()).toNanos(),
+                                nextStallCheckNanos - time.nanoTime()));
+        Duration timeout = remainingTimeout();
+        return stall.compareTo(timeout) < 0 ? stall : timeout;
     }
 
     void onActivity() {

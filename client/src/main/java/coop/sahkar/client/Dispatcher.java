@@ -27,10 +27,12 @@ final class Dispatcher {
     private final List<Profile> profiles;
     private final ClientListener listener;
     private final Time time;
+    private final Duration stallLimit;
     private Standings standings = Standings.NONE;
 
-    Dispatcher(List<Provider> providers, ClientListener listener, Time time) {
+    Dispatcher(List<Provider> providers, ClientListener listener, Time time, Duration stallLimit) {
         this.time = time;
+        this.stallLimit = stallLimit;
         this.providers = List.copyOf(providers);
         this.profiles = this.providers.stream().map(Provider::profile).toList();
         this.listener = listener;
@@ -56,6 +58,10 @@ final class Dispatcher {
         return time;
     }
 
+    Duration stallLimit() {
+        return stallLimit;
+    }
+
     Provider provider(Candidate candidate) {
         return providers.get(candidate.index());
     }
@@ -73,6 +79,15 @@ final class Dispatcher {
             standings = standings.begun(ask.candidate(), need, now);
         }
         return step;
+    }
+
+    /** Returns whether another provider would get the request at once if this attempt failed. */
+    synchronized boolean hasAlternative(
+            Need need, Candidate current, Failure failure, Course history, Policy policy) {
+        long now = time.monotonicMillis();
+        Course after = history.missed(current, failure.again(false), policy, now, 0);
+        return Router.next(need, candidates(need), standings, after, policy, now)
+                instanceof Step.Ask;
     }
 
     synchronized Course onFailure(

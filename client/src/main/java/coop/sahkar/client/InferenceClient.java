@@ -3,6 +3,7 @@ package coop.sahkar.client;
 import coop.sahkar.client.pool.PoolDefaults;
 import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.AnswerThreads;
+import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
@@ -233,6 +234,7 @@ public final class InferenceClient implements AutoCloseable {
         private Optional<String> key = Optional.empty();
         private final List<Provider> fallbacks = new ArrayList<>();
         private Optional<Policy> policy = Optional.empty();
+        private Duration fallbackAfter = Duration.ofSeconds(15);
         private Transport transport = Transport.OPEN;
         private boolean https;
         private ClientListener listener = ClientListener.NONE;
@@ -313,6 +315,22 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
+         * Sets how long a request waits at a pool without progress before it goes to another
+         * provider; at most half of the request's own timeout applies. Moving up in the queue,
+         * loading the model and computing are progress. A request stays if no other provider is
+         * ready for it. Default: 15 s.
+         *
+         * @throws IllegalArgumentException if the limit is not positive
+         */
+        public Builder fallbackAfter(Duration limit) {
+            if (limit.isZero() || limit.isNegative()) {
+                throw new IllegalArgumentException("the time before a fallback must be positive");
+            }
+            fallbackAfter = limit.compareTo(Patience.FOREVER) < 0 ? limit : Patience.FOREVER;
+            return this;
+        }
+
+        /**
          * Adds providers in order of preference; the client closes them. Default: only the pool.
          */
         public Builder providers(Provider... values) {
@@ -362,7 +380,7 @@ public final class InferenceClient implements AutoCloseable {
             all.addAll(fallbacks);
             boolean poolAlone = providers.isEmpty() && fallbacks.isEmpty();
             return new InferenceClient(
-                    new Dispatcher(all, listener, time),
+                    new Dispatcher(all, listener, time, fallbackAfter),
                     policy.orElse(poolAlone ? Policy.ONCE : Policy.FALLBACK));
         }
     }

@@ -322,6 +322,26 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                             current.hasText()
                                     ? "%s timed out in the middle of its response.".formatted(name)
                                     : "%s timed out before the first token.".formatted(name)));
+        } else if (current.checkStalled()) {
+            leaveIfPossible(current);
+        }
+    }
+
+    /** A stalled request keeps its place at the provider unless another one is ready for it. */
+    private void leaveIfPossible(Attempt current) {
+        Failure stalled =
+                Failure.of(
+                        FailureKind.TIMEOUT,
+                        "%s made no progress in time%s."
+                                .formatted(
+                                        current.candidate().profile().name(),
+                                        current.response()
+                                                .progress()
+                                                .map(last -> " (" + last + ")")
+                                                .orElse("")));
+        if (dispatcher.hasAlternative(need, current.candidate(), stalled, history, policy)) {
+            current.response().cancel();
+            onFailure(current, stalled);
         }
     }
 
@@ -353,7 +373,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     }
 
     private Duration pollTimeout(Attempt current) {
-        Duration attemptTimeout = current.remainingTimeout();
+        Duration attemptTimeout = current.timeUntilCheck();
         Duration remaining = timeLeft();
         Duration timeout = attemptTimeout.compareTo(remaining) < 0 ? attemptTimeout : remaining;
         return timeout.isNegative() ? Duration.ZERO : timeout;

@@ -12,10 +12,12 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationFailed;
 import coop.sahkar.proto.v1.GenerationGrpc;
+import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ModelsGrpc;
+import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.Problem;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.RouteStageMessage;
@@ -44,9 +46,13 @@ final class FakePool implements AutoCloseable {
     private final Server server;
 
     FakePool(Script script) throws IOException {
+        this(0, script);
+    }
+
+    FakePool(int port, Script script) throws IOException {
         server =
                 NettyServerBuilder.forAddress(
-                                new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
+                                new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
                         .addService(new FakeGeneration(script))
                         .addService(new FakeModels())
                         .build()
@@ -100,6 +106,12 @@ final class FakePool implements AutoCloseable {
                         .addRoute(stage)
                         .build();
         return GenerationEvent.newBuilder().setStarted(started).build();
+    }
+
+    static GenerationEvent heartbeat(Heartbeat.Builder beat) {
+        return GenerationEvent.newBuilder()
+                .setPrefilled(Prefilled.newBuilder().setHeartbeat(beat))
+                .build();
     }
 
     static GenerationEvent delta(int position, String text) {

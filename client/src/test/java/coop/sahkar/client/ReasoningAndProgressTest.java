@@ -1,5 +1,6 @@
 package coop.sahkar.client;
 
+import static coop.sahkar.client.FakePool.heartbeat;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.Progress.Phase;
@@ -9,7 +10,6 @@ import coop.sahkar.client.provider.DataUse;
 import coop.sahkar.client.provider.Offer;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Heartbeat;
-import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.testing.TestDefaults;
@@ -138,11 +138,5 @@ class ReasoningAndProgressTest {
             assertThat(completion.reasoning()).isEqualTo("Six times two.");
             assertThat(completion.answer()).isEqualTo("12").isEqualTo(completion.text());
         }
-    }
-
-    private static GenerationEvent heartbeat(Heartbeat.Builder beat) {
-        return GenerationEvent.newBuilder()
-                .setPrefilled(Prefilled.newBuilder().setHeartbeat(beat))
-                .build();
     }
 }

@@ -39,12 +39,15 @@ final class CoordinatorRing {
         this.coordinators = new ArrayList<>(coordinators.stream().map(channelFactory).toList());
     }
 
-    /** Returns every coordinator once, the preferred one first. */
+    /** Returns every coordinator once, the preferred one first and unreachable ones last. */
     synchronized List<CoordinatorChannel> inOrder() {
         List<CoordinatorChannel> order = new ArrayList<>(coordinators.size());
+        List<CoordinatorChannel> failed = new ArrayList<>();
         for (int i = 0; i < coordinators.size(); i++) {
-            order.add(coordinators.get((preferred + i) % coordinators.size()));
+            CoordinatorChannel next = coordinators.get((preferred + i) % coordinators.size());
+            (next.hasFailed() ? failed : order).add(next);
         }
+        order.addAll(failed);
         return order;
     }
 

@@ -41,6 +41,9 @@ final class PoolResponse implements Answer {
     /** The delay before retrying the coordinators after all of them have failed. */
     private static final long RETRY_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    /** An unreachable pool that took longer than this to fail gets no immediate retry. */
+    private static final long QUICK_FAILURE_NANOS = TimeUnit.SECONDS.toNanos(2);
+
     private final GenerateRequest request;
     private final @Nullable Deadline deadline;
     private final ResumeState progress = new ResumeState();
@@ -48,6 +51,8 @@ final class PoolResponse implements Answer {
     private final CoordinatorRing ring;
     private final Time time;
     private final OutputSplitter output;
+    private final StallTimer stall;
+    private final long startNanos;
     private @Nullable AnswerEvent pendingEnd;
 
     /** The error from the last coordinator that rejected the request. */
@@ -70,6 +75,8 @@ final class PoolResponse implements Answer {
                         .orElse(null);
         this.ring = ring;
         this.time = time;
+        this.stall = new StallTimer(call.timeLeft(), time);
+        this.startNanos = time.nanoTime();
         this.output = new OutputSplitter(PoolMessages.offeredTools(call.request()));
         this.coordinators = ring.inOrder().iterator();
         this.current = CoordinatorCall.start(coordinators.next(), request, deadline, time);
@@ -110,6 +117,11 @@ final class PoolResponse implements Answer {
         return latestProgress;
     }
 
+    @Override
+    public Duration timeUntilStalled(Duration limit) {
+        return stall.remaining(limit);
+    }
+
     private AnswerEvent take(GenerationEvent event) {
         if (event.getEventCase() == GenerationEvent.EventCase.FAILED) {
             return onProblem(coop.sahkar.proto.Wire.fromWire(event.getFailed().getProblem()));
@@ -118,8 +130,14 @@ final class PoolResponse implements Answer {
             latestProgress = PoolMessages.progress(event.getPrefilled(), promptTokens);
         }
         if (event.getPrefilled().hasHeartbeat()) {
+            if (latestProgress.isPresent()) {
+                stall.onReport(latestProgress.get());
+            } else if (receivedEvent) {
+                stall.onComputing();
+            }
             return new AnswerEvent.Alive(); // may precede the start, and commits to no coordinator
         }
+        stall.onComputing();
         boolean first = !receivedEvent;
         if (first || resuming) {
             receivedEvent = true;
@@ -233,8 +251,9 @@ final class PoolResponse implements Answer {
 
     /** Prefers a coordinator's own error, which is more informative than a connection failure. */
     private Failure allCoordinatorsFailed(Status status) {
+        boolean quick = time.nanoTime() - startNanos <= time.stretch(QUICK_FAILURE_NANOS);
         return lastProblem == null
-                ? CoordinatorRing.unreachable(unreachable, status)
+                ? CoordinatorRing.unreachable(unreachable, status).again(quick)
                 : PoolMessages.failure(lastProblem);
     }
 

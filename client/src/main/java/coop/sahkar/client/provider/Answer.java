@@ -40,4 +40,13 @@ public interface Answer {
     default Optional<Progress> progress() {
         return Optional.empty();
     }
+
+    /**
+     * Returns the time until the response has made no progress for {@code limit}; zero or negative
+     * once it has. It then goes to another provider, if one is ready. By default, only the
+     * provider's {@link Patience} applies.
+     */
+    default Duration timeUntilStalled(Duration limit) {
+        return Patience.FOREVER;
+    }
 }

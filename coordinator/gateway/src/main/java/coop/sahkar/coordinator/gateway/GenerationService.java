@@ -116,7 +116,8 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         StreamListener listener =
                 new StreamListener(
                         (ServerCallStreamObserver<GenerationEvent>) observer,
-                        request.getHeartbeats() ? runner.timeouts().pingMillis() : Long.MAX_VALUE);
+                        request.getHeartbeats(),
+                        runner.timeouts().pingMillis());
         ServiceRequestContext context = ServiceRequestContext.current();
         switch (restrictCaller(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
@@ -329,16 +330,24 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
 
     /** Writes events to one call, and requests the next event once the call is ready for more. */
     private static final class StreamListener implements GenerationListener {
+        private static final long MIN_HEARTBEAT_INTERVAL_MILLIS = 1_000;
+
         private final ServerCallStreamObserver<GenerationEvent> call;
         private final AtomicBoolean nextPending = new AtomicBoolean();
-        private final long heartbeatMillis;
+        private final boolean wantsHeartbeats;
+        private final long pingMillis;
+        private Heartbeat lastHeartbeat = Heartbeat.getDefaultInstance();
         private volatile @Nullable GenerationRun run;
 
         /** How long the current wait had lasted at its last heartbeat. */
         private long lastHeartbeatMillis;
 
-        StreamListener(ServerCallStreamObserver<GenerationEvent> call, long heartbeatMillis) {
-            this.heartbeatMillis = heartbeatMillis;
+        StreamListener(
+                ServerCallStreamObserver<GenerationEvent> call,
+                boolean wantsHeartbeats,
+                long pingMillis) {
+            this.wantsHeartbeats = wantsHeartbeats;
+            this.pingMillis = pingMillis;
             this.call = call;
             call.setOnReadyHandler(this::onReady);
             call.setOnCancelHandler(this::onCancelled);
@@ -379,21 +388,28 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
 
         @Override
         public void onWaiting(long millis, String reason) {
-            if (millis - lastHeartbeatMillis >= heartbeatMillis
-                    && !call.isCancelled()
-                    && call.isReady()) {
-                lastHeartbeatMillis = millis;
-                GenerationEvent.Builder event = GenerationEvent.newBuilder();
-                Heartbeat.Builder beat =
-                        event.getPrefilledBuilder().getHeartbeatBuilder().setReason(reason);
-                GenerationRun current = run;
-                if (current != null) {
-                    int inPool = current.poolQueuePosition();
-                    beat.setQueuePosition(inPool > 0 ? inPool : current.accountQueuePosition());
-                    if (inPool > 0) {
-                        current.loadPercent().ifPresent(beat::setLoadPercent);
-                    }
+            long silentMillis = millis - lastHeartbeatMillis;
+            if (!wantsHeartbeats
+                    || silentMillis < Math.min(pingMillis, MIN_HEARTBEAT_INTERVAL_MILLIS)
+                    || call.isCancelled()
+                    || !call.isReady()) {
+                return;
+            }
+            GenerationEvent.Builder event = GenerationEvent.newBuilder();
+            Heartbeat.Builder beat =
+                    event.getPrefilledBuilder().getHeartbeatBuilder().setReason(reason);
+            GenerationRun current = run;
+            if (current != null) {
+                int inPool = current.poolQueuePosition();
+                beat.setQueuePosition(inPool > 0 ? inPool : current.accountQueuePosition());
+                if (inPool > 0) {
+                    current.loadPercent().ifPresent(beat::setLoadPercent);
                 }
+            }
+            // A change is sent early, since a client with a fallback leaves if it sees no progress.
+            if (silentMillis >= pingMillis || !beat.build().equals(lastHeartbeat)) {
+                lastHeartbeatMillis = millis;
+                lastHeartbeat = beat.build();
                 call.onNext(event.build());
             }
         }

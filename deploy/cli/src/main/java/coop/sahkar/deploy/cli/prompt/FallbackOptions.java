@@ -15,11 +15,13 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.model.HubModelResolver;
+import coop.sahkar.deploy.cli.support.TimeSpan;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /**
@@ -38,6 +40,14 @@ final class FallbackOptions {
                 "Keys come from the environment; for a URL, FALLBACK_API_KEY."
             })
     private List<String> fallbacks = List.of();
+
+    @Option(
+            names = "--fallback-after",
+            paramLabel = "SECONDS",
+            converter = TimeSpan.Seconds.class,
+            description =
+                    "Use a fallback provider when the pool makes no progress for this long, as when its workers sleep. Default: 15.")
+    private @Nullable Integer fallbackSeconds;
 
     @Option(
             names = "--allow-training",
@@ -82,12 +92,14 @@ final class FallbackOptions {
         fallbacks.forEach(spec -> providers.add(provider(spec, model)));
         Policy policy = allowTraining ? Policy.FALLBACK.allowTraining() : Policy.FALLBACK;
         try {
-            return new ClientAndModel(
+            InferenceClient.Builder client =
                     InferenceClient.builder()
                             .providers(providers.toArray(Provider[]::new))
-                            .policy(allowContinuing ? policy.allowContinuing() : policy)
-                            .build(),
-                    model);
+                            .policy(allowContinuing ? policy.allowContinuing() : policy);
+            if (fallbackSeconds != null) {
+                client.fallbackAfter(Duration.ofSeconds(fallbackSeconds));
+            }
+            return new ClientAndModel(client.build(), model);
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--fallback: " + e.getMessage() + ".", e);
         }
