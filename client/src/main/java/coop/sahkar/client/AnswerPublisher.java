@@ -1,18 +1,21 @@
 package coop.sahkar.client;
 
 import coop.sahkar.client.provider.AnswerThreads;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A streamed completion as a {@link Flow.Publisher} for a single subscriber. The request is sent on
  * subscription, and the response is read from the provider no faster than the subscriber requests
- * pieces. Cancelling the subscription cancels the generation.
+ * pieces. Cancelling the subscription cancels the generation. So does an exception from {@code
+ * onSubscribe} or {@code onNext}, which {@code onError} then receives. A timeout or the closing of
+ * the client is signalled even without demand.
  */
 public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
     private final Supplier<TokenStream> streamFactory;
@@ -33,16 +36,28 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
 
     @Override
     public void subscribe(Flow.Subscriber<? super TextPiece> subscriber) {
+        Objects.requireNonNull(subscriber, "subscriber");
         if (!subscribed.compareAndSet(false, true)) {
-            subscriber.onSubscribe(NO_OP_SUBSCRIPTION);
-            subscriber.onError(
+            reject(
+                    subscriber,
                     new IllegalStateException(
                             "this publisher already has a subscriber; call publish() again for another"));
             return;
         }
-        StreamSubscription subscription = new StreamSubscription(subscriber, streamFactory.get());
-        subscriber.onSubscribe(subscription);
-        AnswerThreads.thread("sahkar-answer", subscription::run).start();
+        TokenStream stream;
+        try {
+            stream = streamFactory.get();
+        } catch (RuntimeException invalidRequest) {
+            completion.completeExceptionally(invalidRequest);
+            reject(subscriber, invalidRequest);
+            return;
+        }
+        new StreamSubscription(subscriber, stream).start();
+    }
+
+    private static void reject(Flow.Subscriber<?> subscriber, RuntimeException reason) {
+        Callbacks.run("Subscriber.onSubscribe", () -> subscriber.onSubscribe(NO_OP_SUBSCRIPTION));
+        Callbacks.run("Subscriber.onError", () -> subscriber.onError(reason));
     }
 
     private static final Flow.Subscription NO_OP_SUBSCRIPTION =
@@ -58,7 +73,7 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
     private final class StreamSubscription implements Flow.Subscription {
         private final Flow.Subscriber<? super TextPiece> subscriber;
         private final TokenStream stream;
-        private final Semaphore demand = new Semaphore(0);
+        private final AtomicLong demand = new AtomicLong();
         private volatile boolean cancelled;
         private volatile @Nullable IllegalArgumentException invalidDemand;
 
@@ -71,50 +86,54 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
         public void request(long n) {
             if (n <= 0) {
                 invalidDemand =
-                        new IllegalArgumentException("request more than 0 pieces, not " + n);
+                        new IllegalArgumentException(
+                                "request more than 0 pieces (Reactive Streams rule 3.9), not " + n);
+                stream.cancel();
+                return;
             }
-            // Cap the demand at Integer.MAX_VALUE, which is effectively unbounded.
-            demand.release(
-                    (int) Math.max(1, Math.min(n, Integer.MAX_VALUE - demand.availablePermits())));
+            demand.updateAndGet(open -> open + Math.min(n, Long.MAX_VALUE - open));
+            stream.signal();
         }
 
         @Override
         public void cancel() {
             cancelled = true;
             stream.cancel();
-            demand.release();
         }
 
-        void run() {
-            try (stream) {
+        void start() {
+            try {
+                subscriber.onSubscribe(this);
+            } catch (Throwable thrown) {
+                fail(thrown);
+                return;
+            }
+            AnswerThreads.thread("sahkar-answer", this::run).start();
+        }
+
+        private void run() {
+            try {
                 while (stream.hasNext()) {
-                    demand.acquire();
-                    if (invalidDemand != null) {
-                        throw invalidDemand;
-                    }
-                    if (cancelled) {
-                        completion.completeExceptionally(cancellation());
-                        return;
-                    }
+                    stream.await(() -> demand.get() > 0);
+                    demand.decrementAndGet();
                     subscriber.onNext(stream.next());
                 }
-                completion.complete(stream.completion());
-                subscriber.onComplete();
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-            } catch (RuntimeException e) {
-                completion.completeExceptionally(e);
-                if (!cancelled) {
-                    subscriber.onError(e);
-                }
+            } catch (Throwable thrown) {
+                fail(thrown);
+                return;
+            }
+            completion.complete(stream.completion());
+            if (!cancelled) {
+                Callbacks.run("Subscriber.onComplete", subscriber::onComplete);
             }
         }
 
-        private InferenceException cancellation() {
-            return InferenceException.of(
-                    coop.sahkar.client.provider.Failure.of(
-                            coop.sahkar.client.provider.FailureKind.CANCELLED,
-                            "The subscriber cancelled."));
+        private void fail(Throwable thrown) {
+            completion.completeExceptionally(stream.failBecauseOf(thrown));
+            Throwable reason = invalidDemand == null ? thrown : invalidDemand;
+            if (!cancelled) {
+                Callbacks.run("Subscriber.onError", () -> subscriber.onError(reason));
+            }
         }
     }
 }

@@ -1,6 +1,9 @@
 package coop.sahkar.client;
 
 import coop.sahkar.client.provider.Answer;
+import coop.sahkar.client.provider.AnswerEvent;
+import coop.sahkar.client.provider.Call;
+import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.routing.Candidate;
@@ -8,33 +11,49 @@ import coop.sahkar.client.routing.Need;
 import coop.sahkar.client.routing.TokenEstimate;
 import coop.sahkar.proto.time.Time;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
-/** One attempt to serve a request with one provider; tracks its timeouts, timings and usage. */
+/**
+ * One attempt to serve a request with one provider; tracks its timeouts, timings and usage. An
+ * exception from the provider becomes a failure of the attempt. Any thread may {@link #abort} it.
+ */
 final class Attempt {
     /** How often a stalled attempt checks whether another provider has become ready. */
     private static final Duration STALL_CHECK_INTERVAL = Duration.ofMillis(250);
 
+    /** An event, and the progress, reasoning and answer that arrived with it. */
+    record Update(AnswerEvent event, Optional<Progress> progress, String reasoning, String answer) {
+        private static Update failed(Failure failure) {
+            return new Update(new AnswerEvent.Failed(failure), Optional.empty(), "", "");
+        }
+    }
+
     private final Candidate candidate;
-    private final Answer response;
     private final Need need;
     private final Dispatcher dispatcher;
-    private final int firstChar;
     private final Time time;
     private final Patience timeouts;
     private final long startMillis;
     private final long startNanos;
+    private final StringBuilder text = new StringBuilder(); // guarded by this
+    private final AtomicBoolean responseCancelled = new AtomicBoolean();
     private long lastActivityNanos;
     private long nextStallCheckNanos;
-    private Optional<Duration> timeToFirstText = Optional.empty();
-    private boolean ended;
+    private volatile Optional<Duration> timeToFirstText = Optional.empty();
+    private volatile @Nullable Answer response;
+    private volatile boolean aborted;
+    private boolean ended; // guarded by this
 
-    Attempt(Candidate candidate, Answer response, Need need, Dispatcher dispatcher, int firstChar) {
+    /** Why there is no response. */
+    private Failure notSent = TokenStream.CANCELLED;
+
+    Attempt(Candidate candidate, Need need, Dispatcher dispatcher) {
         this.candidate = candidate;
-        this.response = response;
         this.need = need;
         this.dispatcher = dispatcher;
-        this.firstChar = firstChar;
         this.time = dispatcher.time();
         this.timeouts = candidate.profile().patience().stretched(time);
         this.startMillis = time.monotonicMillis();
@@ -48,13 +67,64 @@ final class Attempt {
         return candidate;
     }
 
-    Answer response() {
-        return response;
+    /** Sends the request, unless the attempt was aborted. */
+    void ask(Call call) {
+        if (aborted) {
+            return;
+        }
+        try {
+            response = Objects.requireNonNull(dispatcher.provider(candidate).ask(call), "answer");
+        } catch (Throwable thrown) {
+            notSent = failureOf(thrown);
+        }
+        if (aborted) {
+            cancelResponse();
+        }
     }
 
-    /** Returns the index in the full completion text at which this attempt's output starts. */
-    int firstChar() {
-        return firstChar;
+    /** Waits for the provider's next event. */
+    Update take(Duration timeout) throws InterruptedException {
+        Answer source = response;
+        if (source == null) {
+            return Update.failed(notSent);
+        }
+        try {
+            AnswerEvent event = Objects.requireNonNull(source.take(timeout), "event");
+            return new Update(
+                    event,
+                    source.progress(),
+                    source.takeReasoning(),
+                    source.takeAnswer(
+                            event instanceof AnswerEvent.Piece piece ? piece.piece().text() : ""));
+        } catch (InterruptedException e) {
+            throw e;
+        } catch (Throwable thrown) {
+            cancelResponse();
+            return Update.failed(failureOf(thrown));
+        }
+    }
+
+    /** Converts an exception from the provider. */
+    Failure failureOf(Throwable thrown) {
+        return thrown instanceof InferenceException known
+                ? known.failure()
+                : Failure.of(
+                        FailureKind.BROKEN,
+                        "%s failed with %s".formatted(candidate.profile().name(), thrown),
+                        thrown);
+    }
+
+    /** Cancels the generation at the provider, at most once. */
+    void cancelResponse() {
+        Answer source = response;
+        if (source != null && responseCancelled.compareAndSet(false, true)) {
+            Callbacks.run("Answer.cancel", source::cancel);
+        }
+    }
+
+    /** Returns the number of characters that this attempt has delivered. */
+    synchronized int textLength() {
+        return text.length();
     }
 
     boolean hasText() {
@@ -72,7 +142,7 @@ final class Attempt {
     /** Returns whether the provider has made no progress for the client's limit. */
     boolean checkStalled() {
         nextStallCheckNanos = time.nanoTime() + STALL_CHECK_INTERVAL.toNanos();
-        return response.timeUntilStalled(dispatcher.stallLimit()).toNanos() <= 0;
+        return timeUntilStalled().toNanos() <= 0;
     }
 
     /** Returns how long to wait for an event before the timeouts and the stall are checked. */
@@ -80,17 +150,25 @@ final class Attempt {
         Duration stall =
                 Duration.ofNanos(
                         Math.max(
-                                response.timeUntilStalled(dispatcher.stallLimit()).toNanos(),
+                                timeUntilStalled().toNanos(),
                                 nextStallCheckNanos - time.nanoTime()));
         Duration timeout = remainingTimeout();
         return stall.compareTo(timeout) < 0 ? stall : timeout;
+    }
+
+    private Duration timeUntilStalled() {
+        Answer source = response;
+        return source == null ? Patience.FOREVER : source.timeUntilStalled(dispatcher.stallLimit());
     }
 
     void onActivity() {
         lastActivityNanos = time.nanoTime();
     }
 
-    void onText() {
+    void onText(String piece) {
+        synchronized (this) {
+            text.append(piece);
+        }
         onActivity();
         if (!hasText()) {
             Duration elapsed = elapsedSince(startNanos);
@@ -107,18 +185,40 @@ final class Attempt {
     }
 
     /** Estimates the token usage of this attempt from the text delivered so far. */
-    Completion.Usage estimateUsage(CharSequence wholeText) {
-        String ownText = wholeText.subSequence(firstChar, wholeText.length()).toString();
-        return new Completion.Usage(need.promptTokens(), TokenEstimate.of(ownText), 0, true);
+    synchronized Completion.Usage estimateUsage() {
+        return new Completion.Usage(
+                need.promptTokens(), TokenEstimate.of(text.toString()), 0, true);
     }
 
-    /** Reports the end of the attempt to the dispatcher and the listener. Idempotent. */
-    void end(Optional<FailureKind> failure, Completion.Usage usage) {
-        if (ended) {
-            return;
+    void succeed(Completion.Usage usage) {
+        end(Optional.empty(), usage);
+    }
+
+    void fail(FailureKind kind) {
+        end(Optional.of(kind), estimateUsage());
+    }
+
+    /** Cancels the generation and fails the attempt, unless it has ended. */
+    void abort(FailureKind kind) {
+        synchronized (this) {
+            if (ended) {
+                return;
+            }
+            aborted = true;
         }
-        ended = true;
-        dispatcher.onAttemptEnded(candidate, need, usage, startMillis);
+        cancelResponse();
+        fail(kind);
+    }
+
+    /** Releases the attempt's quota and reports its end to the listener. Idempotent. */
+    private void end(Optional<FailureKind> failure, Completion.Usage usage) {
+        synchronized (this) {
+            if (ended) {
+                return;
+            }
+            ended = true;
+            dispatcher.onAttemptEnded(candidate, need, usage, startMillis);
+        }
         dispatcher
                 .listener()
                 .ended(

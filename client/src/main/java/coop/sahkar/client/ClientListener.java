@@ -6,8 +6,10 @@ import java.util.Optional;
 
 /**
  * Receives client events for metrics: which provider is tried, how each attempt ends, and how long
- * requests wait. Callbacks run concurrently on the threads that read responses, so they must be
- * fast and thread-safe and must not throw. They never see prompts or completions.
+ * requests wait. Callbacks run concurrently on the threads that read or cancel responses, so they
+ * must be fast and thread-safe. An exception from one is logged and does not affect the request.
+ * Each batch of an embedding or rerank call counts as a request. They never see prompts or
+ * completions.
  */
 public interface ClientListener {
     /** A listener that ignores all events. */

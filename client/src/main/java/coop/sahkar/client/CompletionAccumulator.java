@@ -61,10 +61,15 @@ final class CompletionAccumulator {
 
     /** Records the text range that the attempt produced, if any. */
     void endPart(Attempt attempt) {
-        if (text.length() > attempt.firstChar()) {
+        if (attempt.textLength() > 0) {
             var pair = attempt.candidate().pair();
-            parts.add(new Part(pair.provider(), pair.model(), attempt.firstChar(), text.length()));
+            parts.add(new Part(pair.provider(), pair.model(), firstChar(attempt), text.length()));
         }
+    }
+
+    /** Returns the index in the text at which the latest attempt's output starts. */
+    private int firstChar(Attempt latest) {
+        return text.length() - latest.textLength();
     }
 
     Completion toCompletion(Attempt attempt, AnswerEvent.Finished finished, Course history) {
@@ -88,11 +93,11 @@ final class CompletionAccumulator {
     }
 
     private Completion.Usage usage(Attempt attempt, AnswerEvent.Finished finished) {
-        Completion.Usage lastUsage = finished.usage().orElseGet(() -> attempt.estimateUsage(text));
-        if (attempt.firstChar() == 0) {
+        Completion.Usage lastUsage = finished.usage().orElseGet(attempt::estimateUsage);
+        if (firstChar(attempt) == 0) {
             return lastUsage;
         }
-        int earlierTokens = TokenEstimate.of(text.substring(0, attempt.firstChar()));
+        int earlierTokens = TokenEstimate.of(text.substring(0, firstChar(attempt)));
         return new Completion.Usage(
                 lastUsage.promptTokens(),
                 earlierTokens + lastUsage.completionTokens(),

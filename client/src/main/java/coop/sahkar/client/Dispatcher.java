@@ -1,6 +1,8 @@
 package coop.sahkar.client;
 
+import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Failure;
+import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Candidate;
@@ -12,10 +14,13 @@ import coop.sahkar.client.routing.Standings;
 import coop.sahkar.client.routing.Step;
 import coop.sahkar.proto.time.Time;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Supplier;
 
 /**
  * Wraps the pure {@link Router} with a clock, randomness and the provider state that all requests
@@ -23,19 +28,26 @@ import java.util.concurrent.ThreadLocalRandom;
  * concurrent requests cannot exceed a limit together.
  */
 final class Dispatcher {
+    private static final Failure CLOSED =
+            Failure.of(FailureKind.CANCELLED, "The client is closed; build a new one.");
+
     private final List<Provider> providers;
     private final List<Profile> profiles;
     private final ClientListener listener;
     private final Time time;
     private final Duration stallLimit;
     private Standings standings = Standings.NONE;
+    private volatile boolean closed;
+
+    /** Weak, so that a stream which the application abandons can be garbage collected. */
+    private final Set<RetryLoop> running = Collections.newSetFromMap(new WeakHashMap<>());
 
     Dispatcher(List<Provider> providers, ClientListener listener, Time time, Duration stallLimit) {
         this.time = time;
         this.stallLimit = stallLimit;
         this.providers = List.copyOf(providers);
         this.profiles = this.providers.stream().map(Provider::profile).toList();
-        this.listener = listener;
+        this.listener = Callbacks.guarded(listener);
         Set<String> names = new HashSet<>();
         for (Profile profile : profiles) {
             if (!names.add(profile.name())) {
@@ -48,6 +60,15 @@ final class Dispatcher {
 
     List<Provider> providers() {
         return providers;
+    }
+
+    /** Returns the first provider that is a pool. */
+    PoolProvider pool() {
+        return providers.stream()
+                .filter(PoolProvider.class::isInstance)
+                .map(PoolProvider.class::cast)
+                .findFirst()
+                .orElseThrow(() -> new IllegalStateException("this client has no pool"));
     }
 
     ClientListener listener() {
@@ -120,7 +141,46 @@ final class Dispatcher {
                         time.monotonicMillis());
     }
 
+    /** Aborts the request when the client closes, or now if it is closed. */
+    void register(RetryLoop request) {
+        synchronized (this) {
+            if (!closed) {
+                running.add(request);
+                return;
+            }
+        }
+        request.abort(CLOSED);
+    }
+
+    synchronized void unregister(RetryLoop request) {
+        running.remove(request);
+    }
+
+    /** Makes a call without retries, which fails as cancelled if the client is or gets closed. */
+    <T> T whileOpen(Supplier<T> call) {
+        try {
+            if (!closed) {
+                return call.get();
+            }
+        } catch (InferenceException e) {
+            if (!closed) {
+                throw e;
+            }
+        }
+        throw InferenceException.of(CLOSED);
+    }
+
+    /** Aborts all requests first, so that none takes a closed provider for a failed one. */
     void close() {
-        providers.forEach(Provider::close);
+        List<RetryLoop> requests;
+        synchronized (this) {
+            if (closed) {
+                return;
+            }
+            closed = true;
+            requests = List.copyOf(running);
+        }
+        requests.forEach(request -> request.abort(CLOSED));
+        providers.forEach(provider -> Callbacks.run("Provider.close", provider::close));
     }
 }

@@ -2,7 +2,9 @@ package coop.sahkar.client;
 
 /**
  * Receives a streamed completion on a dedicated thread: the pieces in order, then exactly one of
- * {@link #completed} and {@link #failed}.
+ * {@link #completed} and {@link #failed}. An exception from any other method cancels the
+ * generation, and is the cause of the {@link InferenceException.Cancelled} that {@code failed}
+ * receives. An exception from those two is logged.
  */
 public interface GenerationListener {
     /** Called with the next piece of text. */

@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 
@@ -36,9 +37,13 @@ public final class InferenceClient implements AutoCloseable {
     private final Dispatcher dispatcher;
     private final Policy policy;
 
-    private InferenceClient(Dispatcher dispatcher, Policy policy) {
+    /** The policy of embedding and rerank calls that need several batches. */
+    private final Policy bulkPolicy;
+
+    private InferenceClient(Dispatcher dispatcher, Policy policy, Policy bulkPolicy) {
         this.dispatcher = dispatcher;
         this.policy = policy;
+        this.bulkPolicy = bulkPolicy;
     }
 
     /**
@@ -59,10 +64,10 @@ public final class InferenceClient implements AutoCloseable {
 
     /**
      * Returns a client with another policy that shares this client's connections and provider
-     * state.
+     * state. Closing either client closes both.
      */
     public InferenceClient under(Policy other) {
-        return new InferenceClient(dispatcher, other);
+        return new InferenceClient(dispatcher, other, other);
     }
 
     /**
@@ -106,13 +111,15 @@ public final class InferenceClient implements AutoCloseable {
 
     /**
      * Embeds any number of texts at the client's pool. There is no fallback, because another
-     * model's vectors would not match.
+     * model's vectors would not match. The texts are sent in batches, each of which is retried as
+     * the {@linkplain Builder#policy policy} allows. An interrupt cancels the call.
      *
-     * @throws InferenceException if the request fails
+     * @throws InferenceException if the request fails; {@link
+     *     InferenceException#partialEmbeddings()} has the finished vectors
      * @throws IllegalStateException if none of the client's providers is a pool
      */
     public Embeddings embed(String model, List<String> texts, RetrievalOptions options) {
-        return pool().embed(model, texts, options);
+        return new BulkCall(dispatcher, policy, bulkPolicy, model, texts, options).embed();
     }
 
     /**
@@ -125,13 +132,16 @@ public final class InferenceClient implements AutoCloseable {
 
     /**
      * Sorts any number of documents by relevance to a query, the best first, at the client's pool.
+     * Batches are retried as for {@link #embed(String, List, RetrievalOptions)}.
      *
-     * @throws InferenceException if the request fails
+     * @throws InferenceException if the request fails; {@link InferenceException#partialRanking()}
+     *     has the finished scores
      * @throws IllegalStateException if none of the client's providers is a pool
      */
     public List<RankedDocument> rerank(
             String model, String query, List<String> documents, RetrievalOptions options) {
-        return pool().rerank(model, query, documents, options);
+        return new BulkCall(dispatcher, policy, bulkPolicy, model, documents, options)
+                .rerank(Objects.requireNonNull(query, "query"));
     }
 
     /** Sends a request and returns a stream from which the caller pulls the completion. */
@@ -146,6 +156,7 @@ public final class InferenceClient implements AutoCloseable {
      * @return an action that cancels the generation
      */
     public Runnable stream(InferenceRequest request, GenerationListener listener) {
+        Objects.requireNonNull(listener, "listener");
         TokenStream stream = stream(request);
         AnswerThreads.thread("sahkar-answer", () -> forward(stream, listener)).start();
         return stream::cancel;
@@ -163,15 +174,7 @@ public final class InferenceClient implements AutoCloseable {
      * @throws IllegalStateException if none of the client's providers is a pool
      */
     public List<ModelInfo> models() {
-        return pool().models();
-    }
-
-    private PoolProvider pool() {
-        return dispatcher.providers().stream()
-                .filter(PoolProvider.class::isInstance)
-                .map(PoolProvider.class::cast)
-                .findFirst()
-                .orElseThrow(() -> new IllegalStateException("this client has no pool"));
+        return dispatcher.whileOpen(dispatcher.pool()::models);
     }
 
     /** Returns the providers' profiles in configuration order. */
@@ -192,6 +195,10 @@ public final class InferenceClient implements AutoCloseable {
      * @throws InferenceException if the request to the provider fails
      */
     public int countTokens(InferenceRequest request) {
+        return dispatcher.whileOpen(() -> countOrEstimateTokens(request));
+    }
+
+    private int countOrEstimateTokens(InferenceRequest request) {
         for (Provider provider : dispatcher.providers()) {
             var offer = provider.profile().offer(request.model());
             boolean allowed =
@@ -205,24 +212,31 @@ public final class InferenceClient implements AutoCloseable {
         return estimateTokens(request);
     }
 
-    /** Cancels running requests and closes the connections. */
+    /**
+     * Closes the connections. Running and later calls fail with {@link
+     * InferenceException.Cancelled}. Idempotent, and does not wait for callbacks on other threads.
+     */
     @Override
     public void close() {
         dispatcher.close();
     }
 
     private static void forward(TokenStream stream, GenerationListener listener) {
-        try (stream) {
+        Completion completion;
+        try {
             stream.onReasoning(listener::reasoning)
                     .onAnswer(listener::answer)
                     .onProgress(listener::progress);
             while (stream.hasNext()) {
                 listener.piece(stream.next());
             }
-            listener.completed(stream.completion());
-        } catch (InferenceException e) {
-            listener.failed(e);
+            completion = stream.completion();
+        } catch (Throwable thrown) {
+            InferenceException failure = stream.failBecauseOf(thrown);
+            Callbacks.run("GenerationListener.failed", () -> listener.failed(failure));
+            return;
         }
+        Callbacks.run("GenerationListener.completed", () -> listener.completed(completion));
     }
 
     /** Builds a client. */
@@ -340,7 +354,9 @@ public final class InferenceClient implements AutoCloseable {
 
         /**
          * Sets the retry and failover policy. Default: {@link Policy#FALLBACK}, or {@link
-         * Policy#ONCE} for a pool alone.
+         * Policy#ONCE} for a pool alone. Without a policy, an embedding or rerank call of several
+         * batches retries each batch four times and waits up to two minutes for it, which outlasts
+         * a per-minute rate limit.
          */
         public Builder policy(Policy value) {
             policy = Optional.of(value);
@@ -381,7 +397,8 @@ public final class InferenceClient implements AutoCloseable {
             boolean poolAlone = providers.isEmpty() && fallbacks.isEmpty();
             return new InferenceClient(
                     new Dispatcher(all, listener, time, fallbackAfter),
-                    policy.orElse(poolAlone ? Policy.ONCE : Policy.FALLBACK));
+                    policy.orElse(poolAlone ? Policy.ONCE : Policy.FALLBACK),
+                    policy.orElse(BulkCall.DEFAULT_POLICY));
         }
     }
 }

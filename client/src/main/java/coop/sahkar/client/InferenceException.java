@@ -6,6 +6,7 @@ import coop.sahkar.proto.Problem;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Thrown when a request does not complete. The message is meant for users: it says what failed,
@@ -17,6 +18,8 @@ public abstract sealed class InferenceException extends RuntimeException {
 
     private final transient Failure failure;
     private final transient List<Tried> tried;
+    private transient @Nullable Embeddings partialEmbeddings;
+    private transient List<RankedDocument> partialRanking = List.of();
 
     private InferenceException(Failure failure, List<Tried> tried) {
         super(failure.message(), failure.cause());
@@ -55,6 +58,37 @@ public abstract sealed class InferenceException extends RuntimeException {
     /** Returns whether the same request may succeed later. */
     public boolean retryable() {
         return failure.problem().map(Problem.Kind::retryable).orElse(true);
+    }
+
+    /**
+     * Returns the vectors that a failed {@code embed} call had finished; empty if there are none.
+     * They belong to the first texts, so continue with the remaining texts and {@link
+     * Embeddings#modelId()}.
+     */
+    public Optional<Embeddings> partialEmbeddings() {
+        return Optional.ofNullable(partialEmbeddings);
+    }
+
+    /**
+     * Returns the documents that a failed {@code rerank} call had scored, the best first. They are
+     * the call's first documents, and their scores are comparable with those of a further call.
+     */
+    public List<RankedDocument> partialRanking() {
+        return partialRanking;
+    }
+
+    InferenceException withPartialEmbeddings(Embeddings finished) {
+        partialEmbeddings = finished;
+        return this;
+    }
+
+    InferenceException withPartialRanking(List<RankedDocument> finished) {
+        partialRanking = finished;
+        return this;
+    }
+
+    Failure failure() {
+        return failure;
     }
 
     /** Creates the exception for a failure of a single provider, with no attempt history. */
@@ -134,7 +168,10 @@ public abstract sealed class InferenceException extends RuntimeException {
         }
     }
 
-    /** The caller cancelled the request. */
+    /**
+     * The caller cancelled the request, interrupted its thread or closed the client, or a callback
+     * threw the exception that is the {@linkplain #getCause() cause}.
+     */
     public static final class Cancelled extends InferenceException {
         private static final long serialVersionUID = 1;
 

@@ -1,50 +1,39 @@
 package coop.sahkar.client;
 
-import coop.sahkar.client.provider.Answer;
 import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
-import coop.sahkar.client.provider.TimedQueue;
-import coop.sahkar.client.routing.Candidate;
-import coop.sahkar.client.routing.Course;
+import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.routing.Need;
 import coop.sahkar.client.routing.Policy;
-import coop.sahkar.client.routing.Step;
-import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 import java.util.Iterator;
-import java.util.List;
 import java.util.NoSuchElementException;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A streamed completion. Pull pieces until there are none left, then call {@link #completion()}.
  * One thread reads; any thread may {@link #cancel()}. Closing the stream before its end cancels the
- * generation at the provider.
+ * generation at the provider. So does an exception from one of its listeners, which the reading
+ * thread receives unchanged.
  */
 public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
+    static final Failure CANCELLED =
+            Failure.of(FailureKind.CANCELLED, "The generation was cancelled.");
+
     private final InferenceRequest request;
     private final long seed;
-    private final Need need;
-    private final List<Candidate> candidates;
     private final Dispatcher dispatcher;
-    private final Policy policy;
-    private final long deadlineNanos;
-    private final Time time;
-
-    /** Ends a backoff when the stream is cancelled. */
-    private final TimedQueue<Boolean> wakeUp;
-
+    private final RetryLoop loop;
     private final CompletionAccumulator accumulator = new CompletionAccumulator();
-    private volatile boolean cancelled;
-    private Course history = Course.NEW;
-    private volatile @Nullable Attempt attempt;
+    private @Nullable Attempt attempt;
+    private boolean advancing;
     private @Nullable TextPiece next;
     private @Nullable Completion completion;
-    private @Nullable InferenceException failure;
     private Consumer<String> reasoningListener = text -> {};
     private Consumer<String> answerListener = text -> {};
     private Consumer<Progress> progressListener = progress -> {};
@@ -55,21 +44,16 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         requireOneConstraint(request);
         this.request = request;
         this.seed = seed;
-        this.need = Need.of(request);
         this.dispatcher = dispatcher;
-        this.candidates = dispatcher.candidates(need);
-        this.policy = policy;
-        this.time = dispatcher.time();
-        this.wakeUp = new TimedQueue<>(1, time);
-        this.deadlineNanos =
-                time.nanoTime()
-                        + request.options()
-                                .timeout()
-                                .orElse(coop.sahkar.client.provider.Patience.FOREVER)
-                                .toNanos();
-        if (dispatcher.nextStep(need, candidates, history, policy) instanceof Step.Ask first) {
-            startAttempt(first.candidate());
-        }
+        Need need = Need.of(request);
+        this.loop =
+                RetryLoop.open(
+                        dispatcher,
+                        policy,
+                        need,
+                        dispatcher.candidates(need),
+                        RetryLoop.deadline(request.options().timeout(), dispatcher.time()));
+        loop.tryAttempt().ifPresent(this::ask);
     }
 
     private static void requireChosenTool(InferenceRequest request) {
@@ -170,112 +154,100 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
 
     /** Cancels the generation; the reading thread gets {@link InferenceException.Cancelled}. */
     public void cancel() {
-        cancelled = true;
-        wakeUp.offer(true);
-        Attempt current = attempt;
-        if (current != null) {
-            current.response().cancel();
-        }
+        loop.abort(CANCELLED);
     }
 
     @Override
     public void close() {
-        if (completion == null && failure == null) {
-            cancel();
-            endAttempt(FailureKind.CANCELLED);
+        cancel();
+    }
+
+    /**
+     * Cancels the generation because the application's code threw on the reading thread.
+     *
+     * @return the stream's failure, which is an earlier one if the stream has already ended
+     */
+    InferenceException failBecauseOf(Throwable thrown) {
+        return loop.fail(
+                Failure.of(
+                        FailureKind.CANCELLED,
+                        "The generation was cancelled, because a callback threw " + thrown,
+                        thrown));
+    }
+
+    /**
+     * Blocks the reading thread until the condition holds, which is checked after each {@link
+     * #signal}.
+     *
+     * @throws InferenceException if the stream is cancelled or times out first
+     */
+    void await(BooleanSupplier condition) {
+        loop.checkNotAborted();
+        while (!condition.getAsBoolean()) {
+            loop.park(Patience.FOREVER);
         }
+    }
+
+    void signal() {
+        loop.unpark();
     }
 
     private void advance() {
-        if (failure != null) {
-            throw failure;
+        if (advancing) {
+            throw new IllegalStateException("a stream's listener must not read that stream");
         }
+        advancing = true;
         try {
+            loop.checkRunning();
             Attempt current = attempt;
             if (current == null) {
-                runNextStep();
+                ask(loop.awaitAttempt());
             } else {
-                onEvent(current, current.response().take(pollTimeout(current)));
+                onUpdate(current, current.take(pollTimeout(current)));
             }
         } catch (InterruptedException e) {
-            cancel();
             Thread.currentThread().interrupt();
-            throw fail(Failure.of(FailureKind.CANCELLED, "The reading thread was interrupted."));
+            throw loop.fail(RetryLoop.INTERRUPTED);
+        } catch (Throwable thrown) {
+            failBecauseOf(thrown);
+            throw thrown;
+        } finally {
+            advancing = false;
         }
     }
 
-    private void runNextStep() throws InterruptedException {
-        if (cancelled) {
-            throw fail(Failure.of(FailureKind.CANCELLED, "The generation was cancelled."));
-        }
-        if (timeLeft().isZero()) {
-            throw fail(deadlineExceeded());
-        }
-        Step step = dispatcher.nextStep(need, candidates, history, policy);
-        if (step instanceof Step.Ask next) {
-            startAttempt(next.candidate());
-        } else if (step instanceof Step.Wait waitStep) {
-            backOff(Duration.ofMillis(waitStep.millis()));
-        } else {
-            throw fail(FailureSummary.failure(need, history, ((Step.GiveUp) step).skipped()));
-        }
-    }
-
-    private void backOff(Duration delay) throws InterruptedException {
-        long endNanos = time.nanoTime() + Math.min(delay.toNanos(), timeLeft().toNanos());
-        dispatcher.listener().waiting(delay);
-        history = history.waited(delay.toMillis());
-        if (wakeUp.poll(Duration.ofNanos(endNanos - time.nanoTime())) != null) {
-            throw fail(Failure.of(FailureKind.CANCELLED, "The generation was cancelled."));
-        }
-    }
-
-    private void startAttempt(Candidate candidate) {
-        Optional<Duration> remaining = request.options().timeout().map(timeout -> timeLeft());
+    private void ask(Attempt begun) {
         int requestedMax = request.options().maxTokens();
         int maxTokens = requestedMax == 0 ? 0 : Math.max(1, requestedMax - accumulator.tokens());
-        Call call =
+        attempt = begun;
+        begun.ask(
                 new Call(
                         request,
-                        candidate.offer().model(),
+                        begun.candidate().offer().model(),
                         accumulator.text().toString(),
                         maxTokens,
                         seed,
-                        remaining);
-        Attempt started =
-                new Attempt(
-                        candidate,
-                        dispatcher.provider(candidate).ask(call),
-                        need,
-                        dispatcher,
-                        accumulator.text().length());
-        attempt = started;
-        if (cancelled) {
-            started.response().cancel();
+                        loop.timeLeft()));
+    }
+
+    private void notifyListeners(Attempt.Update update) {
+        if (!update.progress().equals(lastProgress)) {
+            lastProgress = update.progress();
+            lastProgress.ifPresent(progressListener);
+        }
+        accumulator.add(update.reasoning(), update.answer());
+        if (!update.reasoning().isEmpty()) {
+            reasoningListener.accept(update.reasoning());
+        }
+        if (!update.answer().isEmpty()) {
+            answerListener.accept(update.answer());
         }
     }
 
-    private void notifyListeners(Answer response, AnswerEvent event) {
-        Optional<Progress> progress = response.progress();
-        if (!progress.equals(lastProgress)) {
-            lastProgress = progress;
-            progress.ifPresent(progressListener);
-        }
-        String reasoning = response.takeReasoning();
-        String answer =
-                response.takeAnswer(
-                        event instanceof AnswerEvent.Piece piece ? piece.piece().text() : "");
-        accumulator.add(reasoning, answer);
-        if (!reasoning.isEmpty()) {
-            reasoningListener.accept(reasoning);
-        }
-        if (!answer.isEmpty()) {
-            answerListener.accept(answer);
-        }
-    }
-
-    private void onEvent(Attempt current, AnswerEvent event) {
-        notifyListeners(current.response(), event);
+    private void onUpdate(Attempt current, Attempt.Update update) {
+        loop.checkNotAborted();
+        notifyListeners(update);
+        AnswerEvent event = update.event();
         if (event instanceof AnswerEvent.Piece next) {
             onPiece(current, next.piece());
         } else if (event instanceof AnswerEvent.Started started) {
@@ -286,10 +258,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         } else if (event instanceof AnswerEvent.Exhausted exhausted) {
             dispatcher.onExhausted(current.candidate(), exhausted.rest());
         } else if (event instanceof AnswerEvent.Finished finished) {
-            completion = accumulator.toCompletion(current, finished, history);
-            current.end(
-                    Optional.empty(),
-                    finished.usage().orElse(current.estimateUsage(accumulator.text())));
+            onFinished(current, finished);
         } else if (event instanceof AnswerEvent.Failed failed) {
             onFailure(current, failed.failure());
         } else {
@@ -298,22 +267,26 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     }
 
     private void onPiece(Attempt current, TextPiece piece) {
-        current.onText();
+        current.onText(piece.text());
         accumulator.add(piece);
         if (!piece.text().isEmpty()) {
-            history = history.withDelivery();
+            loop.onDelivery();
         }
         next = piece;
     }
 
+    private void onFinished(Attempt current, AnswerEvent.Finished finished) {
+        Completion result = accumulator.toCompletion(current, finished, loop.history());
+        loop.complete();
+        loop.checkNotAborted();
+        completion = result;
+        current.succeed(finished.usage().orElseGet(current::estimateUsage));
+    }
+
     private void onPollTimeout(Attempt current) {
-        if (timeLeft().isZero()) {
-            current.response().cancel();
-            endAttempt(FailureKind.DEADLINE);
-            throw fail(deadlineExceeded());
-        }
+        loop.checkRunning();
         if (current.remainingTimeout().toNanos() <= 0) {
-            current.response().cancel();
+            current.cancelResponse();
             String name = current.candidate().profile().name();
             onFailure(
                     current,
@@ -335,56 +308,22 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                         "%s made no progress in time%s."
                                 .formatted(
                                         current.candidate().profile().name(),
-                                        current.response()
-                                                .progress()
-                                                .map(last -> " (" + last + ")")
-                                                .orElse("")));
-        if (dispatcher.hasAlternative(need, current.candidate(), stalled, history, policy)) {
-            current.response().cancel();
+                                        lastProgress.map(last -> " (" + last + ")").orElse("")));
+        if (loop.hasAlternative(current, stalled)) {
+            current.cancelResponse();
             onFailure(current, stalled);
         }
     }
 
     private void onFailure(Attempt current, Failure cause) {
-        boolean midStream = current.hasText() && !cause.isFinal();
-        Failure classified = midStream ? cause.as(FailureKind.MID_STREAM) : cause;
-        endAttempt(classified.kind());
         attempt = null;
         accumulator.endPart(current);
         accumulator.onAttemptFailed();
-        history = dispatcher.onFailure(current.candidate(), classified, history, policy);
-        if (cause.isFinal()) {
-            throw fail(cause);
-        }
-    }
-
-    private void endAttempt(FailureKind kind) {
-        Attempt current = attempt;
-        if (current != null) {
-            current.end(Optional.of(kind), current.estimateUsage(accumulator.text()));
-        }
-    }
-
-    private InferenceException fail(Failure cause) {
-        InferenceException exception =
-                InferenceException.of(cause, CompletionAccumulator.tried(history));
-        failure = exception;
-        return exception;
+        loop.onFailure(current, cause);
     }
 
     private Duration pollTimeout(Attempt current) {
-        Duration attemptTimeout = current.timeUntilCheck();
-        Duration remaining = timeLeft();
-        Duration timeout = attemptTimeout.compareTo(remaining) < 0 ? attemptTimeout : remaining;
+        Duration timeout = loop.untilDeadline(current.timeUntilCheck());
         return timeout.isNegative() ? Duration.ZERO : timeout;
-    }
-
-    /** Returns the time until the deadline; zero once it has passed. */
-    private Duration timeLeft() {
-        return Duration.ofNanos(Math.max(0, deadlineNanos - time.nanoTime()));
-    }
-
-    private static Failure deadlineExceeded() {
-        return Failure.of(FailureKind.DEADLINE, "The request timed out.");
     }
 }

@@ -40,6 +40,8 @@ final class HttpProvider implements Provider {
     private final Time time;
     private final HttpClient client;
     private final Set<StreamingExchange> running = ConcurrentHashMap.newKeySet();
+    private final Set<Future<?>> listings = ConcurrentHashMap.newKeySet();
+    private volatile boolean closed;
 
     HttpProvider(Profile profile, URI base, Dialect dialect, Time time) {
         this.profile = profile;
@@ -103,7 +105,15 @@ final class HttpProvider implements Provider {
                         ? HttpClient.Version.HTTP_2
                         : HttpClient.Version.HTTP_1_1;
         HttpRequest.Builder request = HttpRequest.newBuilder(base.resolve(path)).version(version);
-        dialect.headers().forEach(request::header);
+        try {
+            dialect.headers().forEach(request::header);
+        } catch (IllegalArgumentException quotesTheKey) {
+            throw InferenceException.of(
+                    Failure.of(
+                            FailureKind.AUTH,
+                            "The API key or a header for %s is not valid in HTTP; check it for line breaks."
+                                    .formatted(profile.name())));
+        }
         return request;
     }
 
@@ -114,6 +124,10 @@ final class HttpProvider implements Provider {
         Future<?> timeout =
                 time.timer()
                         .schedule(() -> listing.cancel(true), timeoutMillis, TimeUnit.MILLISECONDS);
+        listings.add(listing);
+        if (closed) {
+            listing.cancel(true);
+        }
         AnswerThreads.thread("sahkar-models", listing).start();
         try {
             return listing.get();
@@ -125,9 +139,12 @@ final class HttpProvider implements Provider {
                                     FailureKind.BROKEN, profile.name() + ": " + e.getCause(), e));
         } catch (CancellationException e) {
             throw InferenceException.of(
-                    Failure.of(
-                            FailureKind.TIMEOUT,
-                            "%s did not list its models in time.".formatted(profile.name())));
+                    closed
+                            ? Failure.of(FailureKind.CANCELLED, profile.name() + " is closed.")
+                            : Failure.of(
+                                    FailureKind.TIMEOUT,
+                                    "%s did not list its models in time."
+                                            .formatted(profile.name())));
         } catch (InterruptedException e) {
             listing.cancel(true);
             Thread.currentThread().interrupt();
@@ -135,6 +152,7 @@ final class HttpProvider implements Provider {
                     Failure.of(FailureKind.CANCELLED, "The calling thread was interrupted."));
         } finally {
             timeout.cancel(false);
+            listings.remove(listing);
         }
     }
 
@@ -190,6 +208,8 @@ final class HttpProvider implements Provider {
 
     @Override
     public void close() {
+        closed = true;
+        listings.forEach(listing -> listing.cancel(true));
         running.forEach(StreamingExchange::cancel);
         try {
             HttpClient.class.getMethod("shutdownNow").invoke(client);

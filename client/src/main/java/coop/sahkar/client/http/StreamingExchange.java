@@ -133,9 +133,8 @@ final class StreamingExchange implements Answer {
                             e));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-        } catch (RuntimeException e) {
+        } catch (RuntimeException | Error e) {
             fail(Failure.of(FailureKind.BROKEN, "%s: %s".formatted(service, e), e));
-            throw e;
         } finally {
             onDone.accept(this);
         }

@@ -2,6 +2,7 @@ package coop.sahkar.client.pool;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.Embeddings;
+import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.ModelInfo;
@@ -18,6 +19,7 @@ import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.client.routing.Policy;
 import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -50,6 +52,9 @@ import org.jspecify.annotations.Nullable;
 public final class PoolProvider implements Provider {
     /** The default provider name. */
     public static final String NAME = "pool";
+
+    /** The maximum number of texts for {@link #sendBatch}. */
+    @Internal public static final int MAX_BATCH_TEXTS = 256;
 
     private static final Duration RPC_TIMEOUT = Duration.ofSeconds(15);
     private static final Set<String> PARAMETERS =
@@ -259,24 +264,41 @@ public final class PoolProvider implements Provider {
     }
 
     /**
-     * Embeds texts, as {@link coop.sahkar.client.InferenceClient#embed(String, List,
+     * Embeds texts without retries, as {@link InferenceClient#embed(String, List,
      * RetrievalOptions)} describes.
      */
     public Embeddings embed(String model, List<String> texts, RetrievalOptions options) {
-        return new PoolRetrieval(ring, options).embed(resolve(model), texts);
+        return withoutRetries().embed(model, texts, options);
     }
 
     /**
-     * Reranks documents, as {@link coop.sahkar.client.InferenceClient#rerank(String, String, List,
+     * Reranks documents without retries, as {@link InferenceClient#rerank(String, String, List,
      * RetrievalOptions)} describes.
      */
     public List<RankedDocument> rerank(
             String model, String query, List<String> documents, RetrievalOptions options) {
-        return new PoolRetrieval(ring, options).rerank(resolve(model), query, documents);
+        return withoutRetries().rerank(model, query, documents, options);
     }
 
-    private String resolve(String model) {
-        return profile.offer(model).map(Offer::model).orElse(model);
+    /** The client holds nothing but this provider, so it is not closed. */
+    private InferenceClient withoutRetries() {
+        return InferenceClient.builder().providers(this).policy(Policy.ONCE).time(time).build();
+    }
+
+    /**
+     * Sends one batch of an embedding or rerank call, once.
+     *
+     * @param query null to embed; otherwise each text's vector holds its score
+     * @param first the index of the batch's first text in the caller's list, for error messages
+     */
+    @Internal
+    public Embeddings sendBatch(
+            String model,
+            @Nullable String query,
+            List<String> texts,
+            int first,
+            RetrievalOptions options) {
+        return new PoolRetrieval(model, query, texts, options).send(ring, first);
     }
 
     @Override
@@ -331,14 +353,16 @@ public final class PoolProvider implements Provider {
                         : request.options().servedBy().isEmpty()
                                 ? GenerationGrpc.getCountTokensMethod()
                                 : RestrictedGenerationGrpc.getCountTokensMethod();
+        Duration limit = Duration.ofMillis(time.stretch(RPC_TIMEOUT.toMillis()));
+        Duration timeout =
+                request.options().timeout().filter(own -> own.compareTo(limit) < 0).orElse(limit);
         CountTokensReply reply =
                 ring.call(channel ->
                         ClientCalls.blockingUnaryCall(
                                 channel,
                                 method,
                                 CallOptions.DEFAULT.withDeadlineAfter(
-                                        time.stretch(RPC_TIMEOUT.toMillis()),
-                                        TimeUnit.MILLISECONDS),
+                                        timeout.toMillis(), TimeUnit.MILLISECONDS),
                                 message));
         if (reply.hasProblem()) {
             throw InferenceException.of(
