@@ -124,6 +124,8 @@ class SleepingPoolTest {
 
             assertThat(ClientClock.result(call).text()).isEqualTo("elsewhere");
             await().until(() -> pool.cancelled.get() == 1);
+            time.advance(Duration.ofSeconds(15));
+            assertThat(client.complete(request).tried()).as("the pool's cooldown").isEmpty();
         }
     }
 

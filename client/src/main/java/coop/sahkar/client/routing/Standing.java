@@ -23,6 +23,10 @@ record Standing(
 
     private static final double EWMA_WEIGHT = 0.3;
     private static final int MAX_DOUBLINGS = 6;
+
+    /** A timeout starts with a longer cooldown, since every request that finds it out waits. */
+    private static final int TIMEOUT_DOUBLINGS = 4;
+
     private static final long BASE_COOLDOWN_MILLIS = 1_000;
     private static final long MINUTE_MILLIS = 60_000;
     private static final long DAY_MILLIS = 24 * 60 * MINUTE_MILLIS;
@@ -66,7 +70,10 @@ record Standing(
             case AUTH, NOT_FOUND -> 10 * MINUTE_MILLIS;
             case QUOTA -> 60 * MINUTE_MILLIS;
             case RATE -> 10 * BASE_COOLDOWN_MILLIS;
-            case OVERLOAD, TIMEOUT, NETWORK, MID_STREAM, BROKEN ->
+            case TIMEOUT ->
+                    BASE_COOLDOWN_MILLIS
+                            << Math.min(TIMEOUT_DOUBLINGS + failuresBefore, MAX_DOUBLINGS);
+            case OVERLOAD, NETWORK, MID_STREAM, BROKEN ->
                     BASE_COOLDOWN_MILLIS << Math.min(failuresBefore, MAX_DOUBLINGS);
             case BAD_REQUEST, CONTEXT, CANCELLED, DEADLINE -> 0;
         };
