@@ -23,6 +23,7 @@ import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.Started;
+import io.grpc.BindableService;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.ServerCallStreamObserver;
@@ -34,6 +35,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
+import java.util.stream.Stream;
 
 /** A fake coordinator that responds according to a script. */
 final class FakePool implements AutoCloseable {
@@ -49,12 +51,14 @@ final class FakePool implements AutoCloseable {
         this(0, script);
     }
 
-    FakePool(int port, Script script) throws IOException {
+    /** Each of the services replaces the default one of its name, if any. */
+    FakePool(int port, Script script, BindableService... services) throws IOException {
         server =
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
                         .addService(new FakeGeneration(script))
                         .addService(new FakeModels())
+                        .addServices(Stream.of(services).map(BindableService::bindService).toList())
                         .build()
                         .start();
     }
