@@ -1,74 +1,99 @@
 package coop.sahkar.client;
 
-import com.github.victools.jsonschema.generator.Option;
-import com.github.victools.jsonschema.generator.OptionPreset;
-import com.github.victools.jsonschema.generator.SchemaGenerator;
-import com.github.victools.jsonschema.generator.SchemaGeneratorConfigBuilder;
-import com.github.victools.jsonschema.generator.SchemaVersion;
-import com.github.victools.jsonschema.module.jackson.JacksonOption;
-import com.github.victools.jsonschema.module.jackson.JacksonSchemaModule;
+import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
-import java.util.Comparator;
+import java.util.Objects;
+import java.util.stream.Collectors;
 import tools.jackson.core.JacksonException;
-import tools.jackson.databind.DeserializationFeature;
+import tools.jackson.databind.DatabindException;
+import tools.jackson.databind.MapperFeature;
+import tools.jackson.databind.ObjectReader;
+import tools.jackson.databind.cfg.DateTimeFeature;
+import tools.jackson.databind.cfg.EnumFeature;
+import tools.jackson.databind.exc.InvalidDefinitionException;
+import tools.jackson.databind.exc.ValueInstantiationException;
 import tools.jackson.databind.json.JsonMapper;
+import tools.jackson.databind.module.SimpleModule;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Derives JSON schemas from records, and parses a model's JSON into them. */
+/**
+ * Derives JSON schemas from an application's types, and parses a model's JSON into them. Both use
+ * one mapper, so that a schema allows only what the parser accepts.
+ */
 final class JavaTypes {
     private static final JsonMapper MAPPER =
             JsonMapper.builder()
-                    .enable(DeserializationFeature.FAIL_ON_MISSING_CREATOR_PROPERTIES)
+                    .annotationIntrospector(new ApplicationAnnotations())
+                    .addModule(new SimpleModule().setDeserializerModifier(new RequiredComponents()))
+                    .changeDefaultVisibility(
+                            checker -> checker.withFieldVisibility(JsonAutoDetect.Visibility.ANY))
+                    // A model writes components in order, so a reason can precede its conclusion.
+                    .disable(MapperFeature.SORT_PROPERTIES_ALPHABETICALLY)
+                    .disable(
+                            EnumFeature.READ_ENUMS_USING_TO_STRING,
+                            EnumFeature.WRITE_ENUMS_USING_TO_STRING)
+                    .disable(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
                     .build();
 
     private JavaTypes() {}
 
     /**
-     * Follows OpenAI's strict mode: every component is required, and an {@code Optional} may be
-     * null.
+     * Returns a type's schema as JSON text.
+     *
+     * @throws IllegalArgumentException naming the component that is not supported
      */
     static String schema(Class<?> type) {
-        SchemaGeneratorConfigBuilder config =
-                new SchemaGeneratorConfigBuilder(
-                                SchemaVersion.DRAFT_2020_12, OptionPreset.PLAIN_JSON)
-                        .with(
-                                new JacksonSchemaModule(
-                                        JacksonOption.FLATTENED_ENUMS_FROM_JSONPROPERTY,
-                                        JacksonOption.FLATTENED_ENUMS_FROM_JSONVALUE))
-                        .with(
-                                Option.FORBIDDEN_ADDITIONAL_PROPERTIES_BY_DEFAULT,
-                                Option.MAP_VALUES_AS_ADDITIONAL_PROPERTIES)
-                        .without(Option.SCHEMA_VERSION_INDICATOR);
-        config.forFields().withRequiredCheck(field -> true);
-        // A model writes the components in this order, so a reason can precede its conclusion.
-        config.forTypesInGeneral().withPropertySorter(Comparator.comparingInt(member -> 0));
-        ObjectNode schema = new SchemaGenerator(config.build()).generateSchema(type);
-        if (!schema.path("type").asString("").equals("object")) {
-            throw new IllegalArgumentException(
-                    type.getName() + " is not a JSON object; wrap it in a record");
-        }
-        if (!schema.has("properties")) {
-            schema.putObject("properties");
-        }
-        return schema.toString();
+        return TypeSchema.of(MAPPER, type).toString();
     }
 
     /**
      * Parses JSON that a model generated.
      *
-     * @param advice ends the error message
+     * @param advice ends the error message if the JSON does not match the type
      */
     static <T> T parse(String json, Class<T> type, String advice) {
         try {
-            return MAPPER.treeToValue(MAPPER.readValue(json, ObjectNode.class), type);
+            ObjectReader reader = MAPPER.readerFor(type);
+            if (TypeSchema.isWrapped(MAPPER, type, MAPPER.readValue(json, ObjectNode.class))) {
+                reader = reader.withRootName(TypeSchema.WRAPPER);
+            }
+            // From the text, since a tree would round a BigDecimal to a double.
+            return reader.readValue(json);
         } catch (JacksonException e) {
             throw InferenceException.of(
-                    Failure.of(
-                            FailureKind.BROKEN,
-                            "The model's output is not a valid %s; %s."
-                                    .formatted(type.getSimpleName(), advice),
-                            e));
+                    Failure.of(FailureKind.BROKEN, explain(e, type.getSimpleName(), advice), e));
         }
+    }
+
+    private static String explain(JacksonException e, String type, String advice) {
+        if (e instanceof InvalidDefinitionException) {
+            return "%s cannot be parsed from JSON: %s.".formatted(type, e.getOriginalMessage());
+        }
+        String path =
+                e.getPath().stream()
+                        .map(step ->
+                                step.getPropertyName() == null
+                                        ? "[" + step.getIndex() + "]"
+                                        : "." + step.getPropertyName())
+                        .collect(Collectors.joining());
+        String invalid =
+                "The model's output is not a valid "
+                        + type
+                        + (path.isEmpty() ? "" : " at " + type + path);
+        Throwable cause = e.getCause();
+        boolean byConstructor = e instanceof ValueInstantiationException;
+        if (cause == null || !(byConstructor || e.getClass() == DatabindException.class)) {
+            return invalid + "; " + advice + ".";
+        }
+        return ("%s: %s rejected a value (%s). The schema does not contain that rule, so state it"
+                        + " in the prompt or in a @JsonPropertyDescription.")
+                .formatted(
+                        invalid,
+                        e instanceof ValueInstantiationException failed
+                                ? "the constructor of "
+                                        + failed.getType().getRawClass().getSimpleName()
+                                : "the class",
+                        Objects.requireNonNullElse(cause.getMessage(), cause.toString()));
     }
 }

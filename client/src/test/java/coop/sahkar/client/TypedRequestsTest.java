@@ -43,7 +43,8 @@ class TypedRequestsTest {
                         {"type": "object",
                          "properties": {"place": {"type": "string", "description": "a city"},
                                         "mode": {"type": "string", "enum": ["TRAIN", "BUS"]},
-                                        "nights": {"type": ["integer", "null"]}},
+                                        "nights": {"type": ["integer", "null"],
+                                                   "minimum": -2147483648, "maximum": 2147483647}},
                          "required": ["place", "mode", "nights"], "additionalProperties": false}
                         """);
         assertThatThrownBy(() -> AnswerFormat.JsonSchema.of(String.class))

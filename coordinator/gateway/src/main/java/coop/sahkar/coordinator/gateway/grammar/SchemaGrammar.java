@@ -91,7 +91,13 @@ public final class SchemaGrammar {
         }
     }
 
+    /** Returns the name of a rule with this body. An empty body always reserves a new name. */
     private String addRule(String body, String path) {
+        for (Map.Entry<String, String> rule : rules.entrySet()) {
+            if (!body.isEmpty() && rule.getValue().equals(body)) {
+                return rule.getKey();
+            }
+        }
         if (rules.size() >= GatewayLimits.MAX_SCHEMA_RULES) {
             throw new InvalidRequestException(
                     rootPath, path + ": the schema has too many parts; simplify it.");

@@ -1,0 +1,673 @@
+package coop.sahkar.client;
+
+import static coop.sahkar.client.ScalarSchemas.ofType;
+
+import com.fasterxml.jackson.annotation.JsonFormat;
+import com.fasterxml.jackson.annotation.JsonTypeInfo;
+import com.fasterxml.jackson.annotation.Nulls;
+import java.io.Serializable;
+import java.math.BigDecimal;
+import java.math.BigInteger;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.temporal.TemporalAccessor;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Calendar;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.Date;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.PriorityQueue;
+import java.util.Set;
+import java.util.SortedMap;
+import java.util.SortedSet;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import tools.jackson.core.JacksonException;
+import tools.jackson.core.JsonParser;
+import tools.jackson.databind.AnnotationIntrospector;
+import tools.jackson.databind.BeanProperty;
+import tools.jackson.databind.DeserializationConfig;
+import tools.jackson.databind.DeserializationContext;
+import tools.jackson.databind.JavaType;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ValueDeserializer;
+import tools.jackson.databind.deser.CreatorProperty;
+import tools.jackson.databind.deser.SettableBeanProperty;
+import tools.jackson.databind.deser.ValueInstantiator;
+import tools.jackson.databind.deser.bean.BeanDeserializerBase;
+import tools.jackson.databind.introspect.AnnotatedClass;
+import tools.jackson.databind.introspect.AnnotatedMember;
+import tools.jackson.databind.introspect.BeanPropertyDefinition;
+import tools.jackson.databind.json.JsonMapper;
+import tools.jackson.databind.jsontype.NamedType;
+import tools.jackson.databind.jsontype.TypeDeserializer;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+import tools.jackson.databind.util.NameTransformer;
+
+/**
+ * Derives a JSON schema from the deserializers that a mapper builds for a type. The schema follows
+ * OpenAI's strict mode unless the type has a map or an {@code Object}: every property is required,
+ * and an optional one may be null.
+ */
+final class TypeSchema {
+    /** The only property of a polymorphic root, since the APIs require an object there. */
+    static final String WRAPPER = "value";
+
+    /** Stops a type that contains itself without an object in between. */
+    private static final int MAX_DEPTH = 64;
+
+    /**
+     * A map with more possible keys than this lists them in a pattern, whose grammar is smaller.
+     */
+    private static final int MAX_KEY_PROPERTIES = 64;
+
+    /** The longest pattern of keys that fits into a pool's grammar. */
+    private static final int MAX_KEY_PATTERN_CHARS = 4096;
+
+    /** The discriminator of a subtype. */
+    private record Tag(String property, String id) {}
+
+    /** A schema that is inlined if it is used once, and otherwise goes to {@code $defs}. */
+    private record Definition(String name, ObjectNode body, List<ObjectNode> uses) {}
+
+    private final JsonMapper mapper;
+    private final DeserializationContext context;
+    private final DeserializationConfig config;
+    private final AnnotationIntrospector annotations;
+    private final Map<Object, Definition> definitions = new LinkedHashMap<>();
+
+    /** The components that lead to the current type. A failure leaves them for its message. */
+    private final Deque<String> path = new ArrayDeque<>();
+
+    /** The objects that cannot exist without the current value. */
+    private Set<JavaType> enclosing = new HashSet<>();
+
+    /** The types whose failure is being traced. The search does not enter them again. */
+    private final Set<JavaType> failed = new HashSet<>();
+
+    private int depth;
+
+    private TypeSchema(JsonMapper mapper) {
+        this.mapper = mapper;
+        this.context = mapper._deserializationContext();
+        this.config = context.getConfig();
+        this.annotations = config.getAnnotationIntrospector();
+    }
+
+    /**
+     * Returns a type's schema.
+     *
+     * @throws IllegalArgumentException naming the component that is not supported
+     */
+    static ObjectNode of(JsonMapper mapper, Class<?> type) {
+        TypeSchema builder = new TypeSchema(mapper);
+        builder.path.add(type.getSimpleName());
+        ObjectNode schema;
+        try {
+            schema = builder.root(mapper.constructType(type));
+        } catch (JacksonException | IllegalArgumentException e) {
+            throw new IllegalArgumentException(
+                    "Cannot derive a JSON schema for %s: %s."
+                            .formatted(
+                                    String.join(".", builder.path),
+                                    e instanceof JacksonException jackson
+                                            ? jackson.getOriginalMessage()
+                                            : e.getMessage()),
+                    e);
+        }
+        if (!schema.path("type").asString("").equals("object")) {
+            throw new IllegalArgumentException(
+                    type.getName() + " is not a JSON object; wrap it in a record");
+        }
+        schema.withObjectProperty("properties");
+        return schema;
+    }
+
+    /** Returns whether a model's JSON holds a polymorphic value in {@link #WRAPPER}. */
+    static boolean isWrapped(JsonMapper mapper, Class<?> type, JsonNode json) {
+        return json.size() == 1
+                && json.path(WRAPPER).isContainer()
+                && mapper._deserializationContext().findTypeDeserializer(mapper.constructType(type))
+                        != null;
+    }
+
+    /** Returns whether the parser reads a property under its own name. */
+    static boolean isRead(DeserializationConfig config, SettableBeanProperty property) {
+        AnnotatedMember member = property.getMember();
+        return !property.isIgnorable()
+                && (member == null
+                        || config.getAnnotationIntrospector()
+                                        .findUnwrappingNameTransformer(config, member)
+                                == null);
+    }
+
+    static boolean isJdk(Class<?> type) {
+        return type.getName().startsWith("java.");
+    }
+
+    private ObjectNode root(JavaType type) {
+        ObjectNode value = schema(type, null);
+        ObjectNode root = value;
+        TypeDeserializer typing = context.findTypeDeserializer(type);
+        if (typing != null && (type.isAbstract() || value.has("anyOf") || !hasTag(typing))) {
+            root = closedObject(Map.of(WRAPPER, value));
+        }
+        ObjectNode shared = mapper.createObjectNode();
+        for (Definition definition : definitions.values()) {
+            for (ObjectNode use : definition.uses()) {
+                if (definition.uses().size() == 1 || (use == root)) {
+                    definition
+                            .body()
+                            .properties()
+                            .forEach(entry -> use.putIfAbsent(entry.getKey(), entry.getValue()));
+                } else {
+                    shared.set(definition.name(), definition.body());
+                    // Strict mode allows no keyword beside $ref.
+                    (use.isEmpty() ? use : use.putArray("anyOf").addObject())
+                            .put("$ref", "#/$defs/" + definition.name());
+                }
+            }
+        }
+        return shared.isEmpty() ? root : root.set("$defs", shared);
+    }
+
+    /** Returns a placeholder that {@link #root} fills, so that a body can refer to itself. */
+    private ObjectNode define(Object key, JavaType type, Supplier<ObjectNode> body) {
+        Definition definition = definitions.get(key);
+        if (definition == null) {
+            String name = type.getRawClass().getSimpleName().replaceAll("\\W", "_");
+            boolean taken =
+                    definitions.values().stream().anyMatch(other -> other.name().equals(name));
+            definition =
+                    new Definition(
+                            taken ? name + "-" + definitions.size() : name,
+                            mapper.createObjectNode(),
+                            new ArrayList<>());
+            definitions.put(key, definition);
+            definition.body().setAll(body.get());
+        }
+        ObjectNode use = mapper.createObjectNode();
+        definition.uses().add(use);
+        return use;
+    }
+
+    /** Returns the schema of a property's value, or of a value inside that one. */
+    private ObjectNode schema(JavaType type, @Nullable BeanProperty property) {
+        if (++depth > MAX_DEPTH) {
+            throw unsupported(type, "nests too deep");
+        }
+        TypeDeserializer typing =
+                property instanceof SettableBeanProperty settable && property.getType() == type
+                        ? settable.getValueTypeDeserializer()
+                        : (TypeDeserializer) type.getTypeHandler();
+        typing = typing == null ? context.findTypeDeserializer(type) : typing;
+        ObjectNode schema =
+                typing == null ? concrete(type, property) : union(type, property, typing);
+        depth--;
+        return schema;
+    }
+
+    private ObjectNode concrete(JavaType type, @Nullable BeanProperty property) {
+        ObjectNode scalar = ScalarSchemas.of(type.getRawClass());
+        if (scalar != null) {
+            if (scalar.has("enum")) {
+                return define(type, type, () -> scalar);
+            }
+            return type.isReferenceType() ? nullable(scalar) : formatted(type, property, scalar);
+        }
+        if (type.isJavaLangObject()
+                || type.hasRawClass(Serializable.class)
+                || failed.contains(type)) {
+            return mapper.createObjectNode();
+        }
+        if (type.isEnumType()) {
+            ObjectNode constants = constants(type, false);
+            return define(type, type, () -> constants);
+        }
+        if (type.isReferenceType()) {
+            ObjectNode value = optional(() -> schema(type.getReferencedType(), property));
+            return property != null && property.getMetadata().getValueNulls() == Nulls.FAIL
+                    ? value
+                    : nullable(value);
+        }
+        if (type.isContainerType()) {
+            return optional(() -> container(type, property));
+        }
+        if (!isJdk(type.getRawClass())
+                && deserializer(type, property) instanceof BeanDeserializerBase bean) {
+            return bean(bean, null);
+        }
+        throw unsupported(
+                type,
+                type.isAbstract() && !isJdk(type.getRawClass())
+                        ? "is abstract; seal it, or add @JsonTypeInfo and @JsonSubTypes"
+                        : "is not supported; use a String or a record");
+    }
+
+    /** Jackson builds nested deserializers eagerly, so a failure is traced to its component. */
+    private ValueDeserializer<?> deserializer(JavaType type, @Nullable BeanProperty property) {
+        try {
+            return context.findContextualValueDeserializer(type, property);
+        } catch (JacksonException | IllegalArgumentException e) {
+            failed.add(type);
+            for (BeanPropertyDefinition component :
+                    context.introspectBeanDescription(type).findProperties()) {
+                if (component.couldDeserialize()) {
+                    path.addLast(component.getName());
+                    schema(component.getPrimaryType(), null);
+                    path.removeLast();
+                }
+            }
+            throw e;
+        }
+    }
+
+    /** Builds the schema of a value that may be absent, and so ends a recursion. */
+    private ObjectNode optional(Supplier<ObjectNode> schema) {
+        Set<JavaType> outer = enclosing;
+        enclosing = new HashSet<>();
+        ObjectNode built = schema.get();
+        enclosing = outer;
+        return built;
+    }
+
+    private ObjectNode nullable(ObjectNode schema) {
+        if (schema.path("type").isString()) {
+            return schema.set("type", mapper.createArrayNode().add(schema.get("type")).add("null"));
+        }
+        return anyOf(List.of(schema, ofType("null")));
+    }
+
+    private ObjectNode anyOf(List<ObjectNode> alternatives) {
+        return mapper.createObjectNode()
+                .set("anyOf", mapper.createArrayNode().addAll(alternatives));
+    }
+
+    /** Applies the pattern of {@code @JsonFormat} to a date or time. */
+    private ObjectNode formatted(JavaType type, @Nullable BeanProperty property, ObjectNode plain) {
+        JsonFormat.Value format =
+                property == null ? null : property.findPropertyFormat(config, type.getRawClass());
+        boolean temporal =
+                Stream.of(TemporalAccessor.class, Date.class, Calendar.class)
+                        .anyMatch(type::isTypeOrSubTypeOf);
+        if (format == null || !format.hasPattern() || !temporal) {
+            return plain;
+        }
+        String regex = DatePattern.regex(format.getPattern());
+        String example =
+                DateTimeFormatter.ofPattern(format.getPattern(), Locale.ROOT)
+                        .format(ZonedDateTime.parse("2025-12-31T18:30:00Z"));
+        if (!accepts(type, property, example)) {
+            throw unsupported(
+                    type, "cannot be parsed with the @JsonFormat pattern " + format.getPattern());
+        }
+        return ScalarSchemas.matching(regex, example);
+    }
+
+    private boolean accepts(JavaType type, @Nullable BeanProperty property, String text) {
+        try (JsonParser parser = mapper.treeAsTokens(mapper.stringNode(text))) {
+            parser.nextToken();
+            context.findContextualValueDeserializer(type, property).deserialize(parser, context);
+            return true;
+        } catch (JacksonException e) {
+            return false;
+        }
+    }
+
+    /** Lists, for each constant of an enum, a spelling that the parser maps to it. */
+    private ObjectNode constants(JavaType type, boolean asKeys) {
+        ArrayNode spellings = mapper.createArrayNode();
+        for (Object constant : type.getRawClass().getEnumConstants()) {
+            String name = ((Enum<?>) constant).name();
+            JsonNode written =
+                    isJdk(type.getRawClass())
+                            ? mapper.stringNode(name)
+                            : mapper.valueToTree(constant);
+            Stream.concat(
+                            Stream.of(written).filter(JsonNode::isValueNode),
+                            Stream.of(name, constant.toString(), name.toLowerCase(Locale.ROOT))
+                                    .map(mapper::stringNode))
+                    .map(value -> asKeys ? mapper.stringNode(value.asString()) : value)
+                    .filter(value -> parsesTo(constant, value, type, asKeys))
+                    .findFirst()
+                    .ifPresent(spellings::add);
+        }
+        if (spellings.isEmpty()) {
+            throw unsupported(type, "has no constant that can be parsed; add one, or @JsonValue");
+        }
+        boolean strings = spellings.valueStream().allMatch(JsonNode::isString);
+        boolean numbers = spellings.valueStream().allMatch(JsonNode::isNumber);
+        return (strings ? ofType("string") : numbers ? ofType("number") : mapper.createObjectNode())
+                .set("enum", spellings);
+    }
+
+    private boolean parsesTo(Object constant, JsonNode json, JavaType type, boolean asKey) {
+        try {
+            if (!asKey) {
+                return constant.equals(mapper.treeToValue(json, type));
+            }
+            Map<?, ?> map =
+                    mapper.treeToValue(
+                            mapper.createObjectNode().put(json.asString(), true),
+                            mapper.getTypeFactory()
+                                    .constructMapType(
+                                            Map.class, type.getRawClass(), Boolean.class));
+            return map.containsKey(constant);
+        } catch (JacksonException | IllegalArgumentException e) {
+            return false;
+        }
+    }
+
+    private ObjectNode container(JavaType type, @Nullable BeanProperty property) {
+        ObjectNode schema =
+                type.isMapLikeType()
+                        ? map(type.getKeyType(), () -> schema(type.getContentType(), property))
+                        : ofType("array").set("items", schema(type.getContentType(), property));
+        if (context.findContextualValueDeserializer(type, property)
+                instanceof ValueInstantiator.Gettable gettable) {
+            ValueInstantiator creator = gettable.getValueInstantiator();
+            if (creator != null && !creator.canInstantiate() && !type.isArrayType()) {
+                throw unsupported(type, "has no constructor without parameters");
+            }
+        } else if (!isJdk(type.getRawClass()) && !type.isArrayType()) {
+            throw unsupported(type, "cannot be created; use List, Set or Map");
+        }
+        JavaType element = type.isMapLikeType() ? type.getKeyType() : type.getContentType();
+        if (Stream.of(SortedSet.class, SortedMap.class, PriorityQueue.class)
+                        .anyMatch(type::isTypeOrSubTypeOf)
+                && !element.isTypeOrSubTypeOf(Comparable.class)
+                && !(type.isMapLikeType() && element.isJavaLangObject())) {
+            throw unsupported(type, "is sorted, but its elements are not Comparable");
+        }
+        return schema;
+    }
+
+    private ObjectNode map(JavaType keyType, Supplier<ObjectNode> value) {
+        ObjectNode keys = keyType.isEnumType() ? constants(keyType, true) : keys(keyType);
+        List<String> names = keys.path("enum").valueStream().map(JsonNode::asString).toList();
+        ObjectNode map = ofType("object");
+        if (names.size() > MAX_KEY_PROPERTIES) {
+            String regex = names.stream().map(DatePattern::quote).collect(Collectors.joining("|"));
+            if (regex.length() > MAX_KEY_PATTERN_CHARS) {
+                throw unsupported(
+                        keyType, "has too many values for a map key; use a list of records");
+            }
+            keys = ScalarSchemas.matching(regex);
+        } else if (!names.isEmpty()) {
+            names.forEach(name -> map.withObjectProperty("properties").set(name, value.get()));
+            return map.put("additionalProperties", false);
+        }
+        if (!keys.equals(ofType("string"))) {
+            map.set("propertyNames", keys);
+        }
+        return map.set("additionalProperties", value.get());
+    }
+
+    private ObjectNode keys(JavaType type) {
+        ObjectNode scalar = ScalarSchemas.of(type.getRawClass());
+        if (scalar == null && isJdk(type.getRawClass()) && !type.isJavaLangObject()) {
+            throw unsupported(type, "is not supported as a map key");
+        }
+        return scalar == null ? ofType("string") : ScalarSchemas.asKey(scalar);
+    }
+
+    private ObjectNode bean(BeanDeserializerBase bean, @Nullable Tag tag) {
+        JavaType type = bean.getValueType();
+        ValueInstantiator creator = bean.getValueInstantiator();
+        JavaType delegate = delegate(creator);
+        if (delegate != null && tag == null) {
+            return schema(delegate, null);
+        }
+        if (delegate != null) {
+            throw unsupported(type, "is a subtype, so it must be a JSON object");
+        }
+        if (!creator.canCreateFromObjectWith() && !creator.canCreateUsingDefault()) {
+            throw unsupported(
+                    type,
+                    "has no usable constructor; make it a record or a static class with a @JsonCreator");
+        }
+        if (bean.getClass().getSimpleName().contains("AsArray")) {
+            throw unsupported(type, "has @JsonFormat(shape = ARRAY), which is not supported");
+        }
+        boolean endless = !enclosing.add(type);
+        List<String> names = properties(bean).stream().map(BeanProperty::getName).toList();
+        if (context.findNonContextualValueDeserializer(type) instanceof BeanDeserializerBase plain
+                && properties(plain).stream()
+                        .anyMatch(each ->
+                                each instanceof CreatorProperty
+                                        && !names.contains(each.getName()))) {
+            throw unsupported(
+                    type,
+                    "needs a parameter that @JsonIgnoreProperties removes; annotate the class instead");
+        }
+        ObjectNode schema =
+                define(List.of(type, names, Objects.toString(tag)), type, () -> object(bean, tag));
+        if (endless) {
+            return nullable(schema);
+        }
+        enclosing.remove(type);
+        return schema;
+    }
+
+    /** Returns the type that a class is created from; null if it is created from properties. */
+    private @Nullable JavaType delegate(ValueInstantiator creator) {
+        if (creator.canCreateUsingDelegate()) {
+            return creator.getDelegateType(config);
+        }
+        if (creator.canCreateUsingArrayDelegate()) {
+            return creator.getArrayDelegateType(config);
+        }
+        JavaType type = mapper.constructType(creator.getValueClass());
+        if (creator.canCreateFromObjectWith()
+                || (creator.canCreateUsingDefault()
+                        && context.introspectBeanDescription(type).findJsonValueAccessor()
+                                == null)) {
+            return null;
+        }
+        return Stream.of(
+                        Map.entry(String.class, creator.canCreateFromString()),
+                        Map.entry(long.class, creator.canCreateFromLong()),
+                        Map.entry(int.class, creator.canCreateFromInt()),
+                        Map.entry(BigInteger.class, creator.canCreateFromBigInteger()),
+                        Map.entry(double.class, creator.canCreateFromDouble()),
+                        Map.entry(BigDecimal.class, creator.canCreateFromBigDecimal()),
+                        Map.entry(boolean.class, creator.canCreateFromBoolean()))
+                .filter(Map.Entry::getValue)
+                .map(entry -> mapper.constructType(entry.getKey()))
+                .findFirst()
+                .orElse(null);
+    }
+
+    private ObjectNode object(BeanDeserializerBase bean, @Nullable Tag tag) {
+        Map<String, ObjectNode> properties = new LinkedHashMap<>();
+        if (tag != null) {
+            for (SettableBeanProperty property : properties(bean)) {
+                if (property.getName().equals(tag.property())
+                        && !accepts(property.getType(), property, tag.id())) {
+                    throw unsupported(
+                            bean.getValueType(), "cannot hold its type name in " + tag.property());
+                }
+            }
+            properties.put(tag.property(), ScalarSchemas.oneOf(Stream.of(tag.id())));
+        }
+        addProperties(bean, NameTransformer.NOP, properties);
+        ObjectNode schema = closedObject(properties);
+        describe(schema, annotations.findClassDescription(config, classInfo(bean.getValueType())));
+        return schema;
+    }
+
+    private void addProperties(
+            BeanDeserializerBase bean, NameTransformer naming, Map<String, ObjectNode> schemas) {
+        for (SettableBeanProperty property : properties(bean)) {
+            path.addLast(property.getName());
+            String name = naming.transform(property.getName());
+            if (!schemas.containsKey(name)) { // unless it is the discriminator
+                ObjectNode schema = schema(property.getType(), property);
+                describe(schema, property.getMetadata().getDescription());
+                schemas.put(name, schema);
+            }
+            path.removeLast();
+        }
+        for (BeanPropertyDefinition property :
+                context.introspectBeanDescription(bean.getValueType()).findProperties()) {
+            AnnotatedMember member = property.getPrimaryMember();
+            NameTransformer inner =
+                    member == null
+                            ? null
+                            : annotations.findUnwrappingNameTransformer(config, member);
+            if (inner != null) {
+                if (!(context.findNonContextualValueDeserializer(property.getPrimaryType())
+                        instanceof BeanDeserializerBase unwrapped)) {
+                    throw unsupported(property.getPrimaryType(), "cannot be @JsonUnwrapped");
+                }
+                addProperties(
+                        unwrapped, NameTransformer.chainedTransformer(naming, inner), schemas);
+            }
+        }
+    }
+
+    /** Returns the properties that the parser reads, with a constructor's in its order. */
+    private List<SettableBeanProperty> properties(BeanDeserializerBase bean) {
+        List<SettableBeanProperty> properties = new ArrayList<>();
+        bean.properties().forEachRemaining(properties::add);
+        properties.removeIf(property -> !isRead(config, property));
+        properties.sort(
+                Comparator.comparingInt(property ->
+                        property instanceof CreatorProperty
+                                ? property.getCreatorIndex()
+                                : Integer.MAX_VALUE));
+        return properties;
+    }
+
+    private static ObjectNode closedObject(Map<String, ObjectNode> properties) {
+        ObjectNode schema = ofType("object");
+        schema.putObject("properties").setAll(properties);
+        properties.keySet().forEach(schema.putArray("required")::add);
+        return schema.put("additionalProperties", false);
+    }
+
+    private static void describe(ObjectNode schema, @Nullable String description) {
+        if (description != null && !description.isEmpty()) {
+            JsonNode example = schema.get("description");
+            schema.put(
+                    "description",
+                    example == null ? description : description + " (" + example.asString() + ")");
+        }
+    }
+
+    private ObjectNode union(
+            JavaType base, @Nullable BeanProperty property, TypeDeserializer typing) {
+        Collection<NamedType> subtypes =
+                property == null
+                        ? config.getSubtypeResolver()
+                                .collectAndResolveSubtypesByTypeId(config, classInfo(base))
+                        : config.getSubtypeResolver()
+                                .collectAndResolveSubtypesByTypeId(
+                                        config, property.getMember(), base);
+        Map<String, BeanDeserializerBase> byId = new LinkedHashMap<>();
+        for (NamedType named : subtypes) {
+            Class<?> raw = named.getType();
+            // The subtypes of an abstract sealed class are in the list too.
+            boolean group =
+                    mapper.constructType(raw).isAbstract()
+                            && !raw.isEnum()
+                            && (raw.isSealed()
+                                    || base.hasRawClass(raw)
+                                    || annotations.findSubtypes(
+                                                    config, classInfo(mapper.constructType(raw)))
+                                            != null);
+            if (base.isTypeOrSuperTypeOf(raw) && !isJdk(raw) && !group) {
+                JavaType subtype = context.constructSpecializedType(base, raw);
+                if (failed.contains(subtype)) {
+                    return mapper.createObjectNode();
+                }
+                if (!(deserializer(subtype, null) instanceof BeanDeserializerBase bean)) {
+                    throw unsupported(
+                            subtype, "is a subtype, so it must be a record or a concrete class");
+                }
+                String id = id(named, typing);
+                if (byId.put(id, bean) != null) {
+                    throw unsupported(
+                            base,
+                            "has two subtypes named " + id + "; rename one with @JsonTypeName");
+                }
+            }
+        }
+        if (byId.isEmpty()) {
+            throw unsupported(base, "has no subtypes; seal it, or add @JsonSubTypes");
+        }
+        List<ObjectNode> alternatives = new ArrayList<>();
+        byId.forEach((id, bean) ->
+                alternatives.add(optional(() -> alternative(id, bean, typing, byId.values()))));
+        return alternatives.size() == 1 ? alternatives.get(0) : anyOf(alternatives);
+    }
+
+    private String id(NamedType subtype, TypeDeserializer typing) {
+        JsonTypeInfo.Id mechanism = typing.getTypeIdResolver().getMechanism();
+        boolean byName =
+                mechanism == JsonTypeInfo.Id.NAME || mechanism == JsonTypeInfo.Id.SIMPLE_NAME;
+        return byName && subtype.hasName()
+                ? subtype.getName()
+                : typing.getTypeIdResolver().idFromValueAndType(context, null, subtype.getType());
+    }
+
+    private static boolean hasTag(TypeDeserializer typing) {
+        return typing.getTypeInclusion() == JsonTypeInfo.As.PROPERTY
+                || typing.getTypeInclusion() == JsonTypeInfo.As.EXISTING_PROPERTY;
+    }
+
+    private ObjectNode alternative(
+            String id,
+            BeanDeserializerBase bean,
+            TypeDeserializer typing,
+            Collection<BeanDeserializerBase> all) {
+        JsonTypeInfo.As inclusion = typing.getTypeInclusion();
+        if (hasTag(typing)) {
+            return bean(bean, new Tag(typing.getPropertyName(), id));
+        }
+        if (inclusion == JsonTypeInfo.As.WRAPPER_OBJECT) {
+            return closedObject(Map.of(id, bean(bean, null)));
+        }
+        if (inclusion == JsonTypeInfo.As.WRAPPER_ARRAY) {
+            ObjectNode pair = ofType("array").put("minItems", 2).put("maxItems", 2);
+            pair.putArray("prefixItems")
+                    .add(ScalarSchemas.oneOf(Stream.of(id)))
+                    .add(bean(bean, null));
+            return pair;
+        }
+        if (inclusion == JsonTypeInfo.As.EXTERNAL_PROPERTY) {
+            throw unsupported(
+                    bean.getValueType(),
+                    "has @JsonTypeInfo(include = EXTERNAL_PROPERTY), which is not supported");
+        }
+        for (BeanDeserializerBase other : all) {
+            if (other != bean
+                    && properties(bean).stream()
+                            .allMatch(own -> other.hasProperty(own.getName()))) {
+                throw unsupported(
+                        bean.getValueType(),
+                        "cannot be deduced from its properties; use @JsonTypeInfo(use = NAME)");
+            }
+        }
+        return bean(bean, null);
+    }
+
+    private AnnotatedClass classInfo(JavaType type) {
+        return context.introspectClassAnnotations(type);
+    }
+
+    private static IllegalArgumentException unsupported(JavaType type, String reason) {
+        return new IllegalArgumentException(type.toCanonical() + " " + reason);
+    }
+}
