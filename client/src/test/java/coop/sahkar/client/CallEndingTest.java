@@ -19,8 +19,10 @@ import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
+import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
+import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -107,7 +109,7 @@ class CallEndingTest {
     @MethodSource("endings")
     void aWaitingCallEndsOnceAndStopsTheProvider(Style style, Wait wait, Ending ending)
             throws Exception {
-        try (FakePool pool = new FakePool(stallingPool());
+        try (FakePool pool = new FakePool((request, out) -> stallAfterTwoPieces(out));
                 FakeService service =
                         new FakeService(
                                 wait == Wait.BACKOFF
@@ -447,10 +449,14 @@ class CallEndingTest {
                     public void onSubscribe(Flow.Subscription given) {
                         cancel =
                                 () -> {
-                                    var unused =
-                                            publisher
-                                                    .completion()
-                                                    .whenComplete((c, e) -> end(e.getCause()));
+                                    assertThat(
+                                                    publisher
+                                                            .completion()
+                                                            .whenComplete((c, e) ->
+                                                                    end(
+                                                                            Objects.requireNonNull(
+                                                                                    e.getCause()))))
+                                            .isNotDone();
                                     given.cancel();
                                 };
                         callback("subscribe");
@@ -475,12 +481,10 @@ class CallEndingTest {
                 });
     }
 
-    private static FakePool.Script stallingPool() {
-        return (request, out) -> {
-            out.onNext(FakePool.started());
-            out.onNext(FakePool.delta(4, "a"));
-            out.onNext(FakePool.delta(5, "b"));
-        };
+    private static void stallAfterTwoPieces(StreamObserver<GenerationEvent> out) {
+        out.onNext(FakePool.started());
+        out.onNext(FakePool.delta(4, "a"));
+        out.onNext(FakePool.delta(5, "b"));
     }
 
     private Provider http(FakeService service, String key) {

@@ -40,7 +40,7 @@ final class HttpProvider implements Provider {
     private final Time time;
     private final HttpClient client;
     private final Set<StreamingExchange> running = ConcurrentHashMap.newKeySet();
-    private final Set<Future<?>> listings = ConcurrentHashMap.newKeySet();
+    private final Set<FutureTask<?>> listings = ConcurrentHashMap.newKeySet();
     private volatile boolean closed;
 
     HttpProvider(Profile profile, URI base, Dialect dialect, Time time) {
