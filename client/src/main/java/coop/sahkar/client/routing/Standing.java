@@ -1,6 +1,8 @@
 package coop.sahkar.client.routing;
 
+import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,21 +29,25 @@ record Standing(
     /** A timeout starts with a longer cooldown, since every request that finds it out waits. */
     private static final int TIMEOUT_DOUBLINGS = 4;
 
+    /** A refused connection costs little to try again, and its provider may be back soon. */
+    private static final int MAX_NETWORK_DOUBLINGS = 3;
+
     private static final long BASE_COOLDOWN_MILLIS = 1_000;
     private static final long MINUTE_MILLIS = 60_000;
     private static final long DAY_MILLIS = 24 * 60 * MINUTE_MILLIS;
 
-    Standing afterFailure(FailureKind kind, long retryAfterMillis, long nowMillis) {
+    Standing afterFailure(Failure failure, long nowMillis) {
+        long retryAfterMillis = failure.retryAfter().map(Duration::toMillis).orElse(0L);
         boolean hasRetryAfter = retryAfterMillis > 0;
         long cooldown =
                 hasRetryAfter
                         ? Math.min(retryAfterMillis, DAY_MILLIS)
-                        : defaultCooldownMillis(kind, consecutiveFailures);
+                        : defaultCooldownMillis(failure, consecutiveFailures);
         long until = Math.max(cooldownUntilMillis, nowMillis + cooldown);
         return new Standing(
                 until,
                 hasRetryAfter || (statedByProvider && cooldownUntilMillis > nowMillis),
-                kind,
+                failure.kind(),
                 consecutiveFailures + 1,
                 firstTextMillis);
     }
@@ -65,17 +71,22 @@ record Standing(
                 cooldownUntilMillis, statedByProvider, cooldownCause, 0, Math.max(1, average));
     }
 
-    private static long defaultCooldownMillis(FailureKind kind, int failuresBefore) {
-        return switch (kind) {
+    private static long defaultCooldownMillis(Failure failure, int failuresBefore) {
+        return switch (failure.kind()) {
             case AUTH, NOT_FOUND -> 10 * MINUTE_MILLIS;
             case QUOTA -> 60 * MINUTE_MILLIS;
             case RATE -> 10 * BASE_COOLDOWN_MILLIS;
-            case TIMEOUT ->
-                    BASE_COOLDOWN_MILLIS
-                            << Math.min(TIMEOUT_DOUBLINGS + failuresBefore, MAX_DOUBLINGS);
-            case OVERLOAD, NETWORK, MID_STREAM, BROKEN ->
-                    BASE_COOLDOWN_MILLIS << Math.min(failuresBefore, MAX_DOUBLINGS);
+            case TIMEOUT -> doubled(TIMEOUT_DOUBLINGS + failuresBefore, MAX_DOUBLINGS);
+            case NETWORK ->
+                    doubled(
+                            failuresBefore,
+                            failure.again() ? MAX_NETWORK_DOUBLINGS : MAX_DOUBLINGS);
+            case OVERLOAD, MID_STREAM, BROKEN -> doubled(failuresBefore, MAX_DOUBLINGS);
             case BAD_REQUEST, CONTEXT, CANCELLED, DEADLINE -> 0;
         };
+    }
+
+    private static long doubled(int times, int atMost) {
+        return BASE_COOLDOWN_MILLIS << Math.min(times, atMost);
     }
 }

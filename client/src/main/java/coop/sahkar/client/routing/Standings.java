@@ -81,8 +81,7 @@ public record Standings(
 
     /** Records a failure and starts a cooldown. */
     public Standings failed(Candidate.Pair pair, Failure failure, long nowMillis) {
-        long retryAfterMillis = failure.retryAfter().map(Duration::toMillis).orElse(0L);
-        return withPair(pair, s -> s.afterFailure(failure.kind(), retryAfterMillis, nowMillis));
+        return withPair(pair, s -> s.afterFailure(failure, nowMillis));
     }
 
     /** Records that the provider's rate limit is exhausted for the given duration. */

@@ -226,21 +226,29 @@ class RouterTest {
         assertThat(next()).isEqualTo("ask b");
     }
 
-    @Test
-    void cooldownGrowsWithConsecutiveFailuresAndResetsOnSuccess() {
+    @ParameterizedTest
+    @CsvSource({
+        "BROKEN, 3, 4000, 1000",
+        "BROKEN, 20, 64000, 1000",
+        "TIMEOUT, 2, 32000, 16000",
+        "TIMEOUT, 20, 64000, 16000",
+        "NETWORK, 20, 8000, 1000"
+    })
+    void cooldownGrowsWithConsecutiveFailuresAndResetsOnSuccess(
+            FailureKind kind, int failures, long grownMillis, long firstMillis) {
         with("a", MODEL).with("b", MODEL);
-        for (int i = 0; i < 3; i++) {
-            fails("a", FailureKind.TIMEOUT, 0);
+        for (int i = 0; i < failures; i++) {
+            fails("a", kind, 0);
             newRequest();
         }
-        now += 3_999;
+        now += grownMillis - 1;
         assertThat(next()).isEqualTo("ask b");
         now += 1;
         assertThat(next()).isEqualTo("ask a");
         providerStats = providerStats.answered(candidate("a").pair(), 10);
-        fails("a", FailureKind.TIMEOUT, 0);
+        fails("a", kind, 0);
         newRequest();
-        now += 1_000;
+        now += firstMillis;
         assertThat(next()).isEqualTo("ask a");
     }
 
