@@ -85,6 +85,7 @@ public record Policy(
                 mayContinue);
     }
 
+    /** Returns a copy with this many retries; {@link #attemptsAtMost} still limits the attempts. */
     public Policy retries(int count) {
         return new Policy(
                 preference,

@@ -13,6 +13,7 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Selects the provider for a request's next attempt.
@@ -112,7 +113,7 @@ public final class Router {
     }
 
     private static long waitBudgetMillis(Course history, Policy policy) {
-        return policy.waitAtMost().toMillis() - history.waitedMillis();
+        return TimeUnit.MILLISECONDS.convert(policy.waitAtMost()) - history.waitedMillis();
     }
 
     private static boolean mustGiveUp(Course history, Policy policy) {

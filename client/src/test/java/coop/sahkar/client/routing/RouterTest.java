@@ -16,6 +16,7 @@ import coop.sahkar.client.provider.Price;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.routing.Policy.Preference;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -398,7 +399,7 @@ class RouterTest {
     @Test
     void attemptsAreBoundedWhateverHappens() {
         with("a", MODEL).with("b", MODEL).with("c", MODEL);
-        policy = policy.retries(100).waitAtMost(Duration.ofDays(1));
+        policy = policy.retries(100).waitAtMost(ChronoUnit.FOREVER.getDuration());
         int attempts = 0;
         Step step = step();
         while (!(step instanceof Step.GiveUp)) {
