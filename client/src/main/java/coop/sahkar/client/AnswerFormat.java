@@ -18,7 +18,8 @@ public sealed interface AnswerFormat {
         /**
          * Derives the schema from a record.
          *
-         * @throws IllegalArgumentException if the type is not a JSON object
+         * @throws IllegalArgumentException if the type is not a JSON object, or has a component
+         *     that is not supported
          */
         public static JsonSchema of(Class<?> type) {
             return new JsonSchema(

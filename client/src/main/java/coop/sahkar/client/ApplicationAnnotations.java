@@ -175,7 +175,7 @@ final class ApplicationAnnotations extends JacksonAnnotationIntrospector {
         return type.cast(convert(found, type, owner));
     }
 
-    private static boolean isJackson(Class<?> type) {
+    static boolean isJackson(Class<?> type) {
         return JACKSON_PACKAGES.stream().anyMatch(type.getName()::startsWith);
     }
 

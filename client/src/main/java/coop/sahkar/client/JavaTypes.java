@@ -1,6 +1,5 @@
 package coop.sahkar.client;
 
-import com.fasterxml.jackson.annotation.JsonAutoDetect;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import java.util.Objects;
@@ -26,8 +25,6 @@ final class JavaTypes {
             JsonMapper.builder()
                     .annotationIntrospector(new ApplicationAnnotations())
                     .addModule(new SimpleModule().setDeserializerModifier(new RequiredComponents()))
-                    .changeDefaultVisibility(
-                            checker -> checker.withFieldVisibility(JsonAutoDetect.Visibility.ANY))
                     // A model writes components in order, so a reason can precede its conclusion.
                     .disable(MapperFeature.SORT_PROPERTIES_ALPHABETICALLY)
                     .disable(

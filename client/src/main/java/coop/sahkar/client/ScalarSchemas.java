@@ -55,7 +55,7 @@ final class ScalarSchemas {
     private static final String CLOCK = "T(NH(NM)?(%1$s)?|NM(%1$s)?|%1$s)".formatted(SECONDS);
     private static final String FRACTION = "(\\.[0-9]{1,9})?";
 
-    /** Region IDs, without their legacy aliases and the {@code Etc} zones, whose signs mislead. */
+    /** Region IDs. The {@code Etc} zones are left out, since their signs are inverted. */
     private static final String ZONES =
             "UTC|(Africa|America|Antarctica|Arctic|Asia|Atlantic|Australia|Europe|Indian|Pacific)/.*";
 

@@ -13,7 +13,8 @@ public record Tool(String name, String description, String parameters) {
      * JsonPropertyDescription} explains a component to the model, and {@link
      * ToolCall#arguments(Class)} parses a call.
      *
-     * @throws IllegalArgumentException if the type is not a JSON object
+     * @throws IllegalArgumentException if the type is not a JSON object, or has a component that is
+     *     not supported
      */
     public static Tool of(String name, String description, Class<?> arguments) {
         return new Tool(name, description, JavaTypes.schema(arguments));

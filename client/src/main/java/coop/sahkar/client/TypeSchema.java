@@ -19,6 +19,7 @@ import java.util.Comparator;
 import java.util.Date;
 import java.util.Deque;
 import java.util.HashSet;
+import java.util.Hashtable;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -28,6 +29,8 @@ import java.util.PriorityQueue;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ConcurrentMap;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -35,6 +38,7 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.core.JacksonException;
 import tools.jackson.core.JsonParser;
 import tools.jackson.databind.AnnotationIntrospector;
+import tools.jackson.databind.BeanDescription;
 import tools.jackson.databind.BeanProperty;
 import tools.jackson.databind.DeserializationConfig;
 import tools.jackson.databind.DeserializationContext;
@@ -46,12 +50,12 @@ import tools.jackson.databind.deser.SettableBeanProperty;
 import tools.jackson.databind.deser.ValueInstantiator;
 import tools.jackson.databind.deser.bean.BeanDeserializerBase;
 import tools.jackson.databind.introspect.AnnotatedClass;
+import tools.jackson.databind.introspect.AnnotatedField;
 import tools.jackson.databind.introspect.AnnotatedMember;
 import tools.jackson.databind.introspect.BeanPropertyDefinition;
 import tools.jackson.databind.json.JsonMapper;
 import tools.jackson.databind.jsontype.NamedType;
 import tools.jackson.databind.jsontype.TypeDeserializer;
-import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 import tools.jackson.databind.util.NameTransformer;
 
@@ -75,17 +79,17 @@ final class TypeSchema {
     /** The longest pattern of keys that fits into a pool's grammar. */
     private static final int MAX_KEY_PATTERN_CHARS = 4096;
 
+    /** Later ranges are shared: coordinators before 0.3.0 make a large grammar rule for each. */
+    private static final int MAX_INLINE_RANGES = 3;
+
     /** The discriminator of a subtype. */
     private record Tag(String property, String id) {}
-
-    /** A schema that is inlined if it is used once, and otherwise goes to {@code $defs}. */
-    private record Definition(String name, ObjectNode body, List<ObjectNode> uses) {}
 
     private final JsonMapper mapper;
     private final DeserializationContext context;
     private final DeserializationConfig config;
     private final AnnotationIntrospector annotations;
-    private final Map<Object, Definition> definitions = new LinkedHashMap<>();
+    private final SchemaDefinitions definitions = new SchemaDefinitions();
 
     /** The components that lead to the current type. A failure leaves them for its message. */
     private final Deque<String> path = new ArrayDeque<>();
@@ -97,6 +101,7 @@ final class TypeSchema {
     private final Set<JavaType> failed = new HashSet<>();
 
     private int depth;
+    private int ranges;
 
     private TypeSchema(JsonMapper mapper) {
         this.mapper = mapper;
@@ -116,6 +121,9 @@ final class TypeSchema {
         ObjectNode schema;
         try {
             schema = builder.root(mapper.constructType(type));
+        } catch (StackOverflowError endless) {
+            throw new IllegalArgumentException(
+                    type.getName() + " nests its type arguments without end", endless);
         } catch (JacksonException | IllegalArgumentException e) {
             throw new IllegalArgumentException(
                     "Cannot derive a JSON schema for %s: %s."
@@ -145,11 +153,12 @@ final class TypeSchema {
     /** Returns whether the parser reads a property under its own name. */
     static boolean isRead(DeserializationConfig config, SettableBeanProperty property) {
         AnnotatedMember member = property.getMember();
-        return !property.isIgnorable()
-                && (member == null
-                        || config.getAnnotationIntrospector()
-                                        .findUnwrappingNameTransformer(config, member)
-                                == null);
+        AnnotationIntrospector annotations = config.getAnnotationIntrospector();
+        boolean borrowsNames =
+                member != null
+                        && (annotations.findUnwrappingNameTransformer(config, member) != null
+                                || Boolean.TRUE.equals(annotations.hasAnySetter(config, member)));
+        return !property.isIgnorable() && !borrowsNames;
     }
 
     static boolean isJdk(Class<?> type) {
@@ -158,48 +167,10 @@ final class TypeSchema {
 
     private ObjectNode root(JavaType type) {
         ObjectNode value = schema(type, null);
-        ObjectNode root = value;
         TypeDeserializer typing = context.findTypeDeserializer(type);
-        if (typing != null && (type.isAbstract() || value.has("anyOf") || !hasTag(typing))) {
-            root = closedObject(Map.of(WRAPPER, value));
-        }
-        ObjectNode shared = mapper.createObjectNode();
-        for (Definition definition : definitions.values()) {
-            for (ObjectNode use : definition.uses()) {
-                if (definition.uses().size() == 1 || (use == root)) {
-                    definition
-                            .body()
-                            .properties()
-                            .forEach(entry -> use.putIfAbsent(entry.getKey(), entry.getValue()));
-                } else {
-                    shared.set(definition.name(), definition.body());
-                    // Strict mode allows no keyword beside $ref.
-                    (use.isEmpty() ? use : use.putArray("anyOf").addObject())
-                            .put("$ref", "#/$defs/" + definition.name());
-                }
-            }
-        }
-        return shared.isEmpty() ? root : root.set("$defs", shared);
-    }
-
-    /** Returns a placeholder that {@link #root} fills, so that a body can refer to itself. */
-    private ObjectNode define(Object key, JavaType type, Supplier<ObjectNode> body) {
-        Definition definition = definitions.get(key);
-        if (definition == null) {
-            String name = type.getRawClass().getSimpleName().replaceAll("\\W", "_");
-            boolean taken =
-                    definitions.values().stream().anyMatch(other -> other.name().equals(name));
-            definition =
-                    new Definition(
-                            taken ? name + "-" + definitions.size() : name,
-                            mapper.createObjectNode(),
-                            new ArrayList<>());
-            definitions.put(key, definition);
-            definition.body().setAll(body.get());
-        }
-        ObjectNode use = mapper.createObjectNode();
-        definition.uses().add(use);
-        return use;
+        boolean wrap =
+                typing != null && (type.isAbstract() || value.has("anyOf") || !hasTag(typing));
+        return definitions.resolve(wrap ? closedObject(Map.of(WRAPPER, value)) : value);
     }
 
     /** Returns the schema of a property's value, or of a value inside that one. */
@@ -208,7 +179,7 @@ final class TypeSchema {
             throw unsupported(type, "nests too deep");
         }
         TypeDeserializer typing =
-                property instanceof SettableBeanProperty settable && property.getType() == type
+                property instanceof SettableBeanProperty settable && property.getType().equals(type)
                         ? settable.getValueTypeDeserializer()
                         : (TypeDeserializer) type.getTypeHandler();
         typing = typing == null ? context.findTypeDeserializer(type) : typing;
@@ -219,40 +190,56 @@ final class TypeSchema {
     }
 
     private ObjectNode concrete(JavaType type, @Nullable BeanProperty property) {
-        ObjectNode scalar = ScalarSchemas.of(type.getRawClass());
-        if (scalar != null) {
-            if (scalar.has("enum")) {
-                return define(type, type, () -> scalar);
-            }
-            return type.isReferenceType() ? nullable(scalar) : formatted(type, property, scalar);
-        }
-        if (type.isJavaLangObject()
-                || type.hasRawClass(Serializable.class)
-                || failed.contains(type)) {
-            return mapper.createObjectNode();
-        }
-        if (type.isEnumType()) {
-            ObjectNode constants = constants(type, false);
-            return define(type, type, () -> constants);
-        }
+        Class<?> raw = type.getRawClass();
+        ObjectNode scalar = scalar(type, property);
         if (type.isReferenceType()) {
-            ObjectNode value = optional(() -> schema(type.getReferencedType(), property));
+            ObjectNode value =
+                    scalar != null
+                            ? scalar
+                            : optional(() -> schema(type.getReferencedType(), property));
             return property != null && property.getMetadata().getValueNulls() == Nulls.FAIL
                     ? value
                     : nullable(value);
         }
+        if (scalar != null) {
+            return scalar;
+        }
+        if (type.isJavaLangObject() || raw == Serializable.class || failed.contains(type)) {
+            return mapper.createObjectNode();
+        }
+        if (raw == Iterable.class) {
+            return concrete(
+                    mapper.getTypeFactory()
+                            .constructCollectionType(List.class, type.containedTypeOrUnknown(0)),
+                    property);
+        }
         if (type.isContainerType()) {
             return optional(() -> container(type, property));
         }
-        if (!isJdk(type.getRawClass())
-                && deserializer(type, property) instanceof BeanDeserializerBase bean) {
+        if (ApplicationAnnotations.isJackson(raw)) {
+            throw unsupported(type, "belongs to the application's Jackson; use Object or a Map");
+        }
+        if (!isJdk(raw) && deserializer(type, property) instanceof BeanDeserializerBase bean) {
             return bean(bean, null);
         }
         throw unsupported(
                 type,
-                type.isAbstract() && !isJdk(type.getRawClass())
+                type.isAbstract() && !isJdk(raw)
                         ? "is abstract; seal it, or add @JsonTypeInfo and @JsonSubTypes"
                         : "is not supported; use a String or a record");
+    }
+
+    /** Returns the schema of an enum or a value type; null for any other type. */
+    private @Nullable ObjectNode scalar(JavaType type, @Nullable BeanProperty property) {
+        Class<?> raw = type.getRawClass();
+        ObjectNode plain =
+                type.isEnumType() ? EnumSchemas.of(mapper, raw, false) : ScalarSchemas.of(raw);
+        if (plain == null) {
+            return null;
+        }
+        boolean shared =
+                plain.has("enum") || (plain.has("maximum") && ++ranges > MAX_INLINE_RANGES);
+        return shared ? definitions.use(plain, raw, () -> plain) : formatted(type, property, plain);
     }
 
     /** Jackson builds nested deserializers eagerly, so a failure is traced to its component. */
@@ -325,55 +312,11 @@ final class TypeSchema {
         }
     }
 
-    /** Lists, for each constant of an enum, a spelling that the parser maps to it. */
-    private ObjectNode constants(JavaType type, boolean asKeys) {
-        ArrayNode spellings = mapper.createArrayNode();
-        for (Object constant : type.getRawClass().getEnumConstants()) {
-            String name = ((Enum<?>) constant).name();
-            JsonNode written =
-                    isJdk(type.getRawClass())
-                            ? mapper.stringNode(name)
-                            : mapper.valueToTree(constant);
-            Stream.concat(
-                            Stream.of(written).filter(JsonNode::isValueNode),
-                            Stream.of(name, constant.toString(), name.toLowerCase(Locale.ROOT))
-                                    .map(mapper::stringNode))
-                    .map(value -> asKeys ? mapper.stringNode(value.asString()) : value)
-                    .filter(value -> parsesTo(constant, value, type, asKeys))
-                    .findFirst()
-                    .ifPresent(spellings::add);
-        }
-        if (spellings.isEmpty()) {
-            throw unsupported(type, "has no constant that can be parsed; add one, or @JsonValue");
-        }
-        boolean strings = spellings.valueStream().allMatch(JsonNode::isString);
-        boolean numbers = spellings.valueStream().allMatch(JsonNode::isNumber);
-        return (strings ? ofType("string") : numbers ? ofType("number") : mapper.createObjectNode())
-                .set("enum", spellings);
-    }
-
-    private boolean parsesTo(Object constant, JsonNode json, JavaType type, boolean asKey) {
-        try {
-            if (!asKey) {
-                return constant.equals(mapper.treeToValue(json, type));
-            }
-            Map<?, ?> map =
-                    mapper.treeToValue(
-                            mapper.createObjectNode().put(json.asString(), true),
-                            mapper.getTypeFactory()
-                                    .constructMapType(
-                                            Map.class, type.getRawClass(), Boolean.class));
-            return map.containsKey(constant);
-        } catch (JacksonException | IllegalArgumentException e) {
-            return false;
-        }
-    }
-
     private ObjectNode container(JavaType type, @Nullable BeanProperty property) {
         ObjectNode schema =
                 type.isMapLikeType()
-                        ? map(type.getKeyType(), () -> schema(type.getContentType(), property))
-                        : ofType("array").set("items", schema(type.getContentType(), property));
+                        ? map(type.getKeyType(), () -> content(type, property))
+                        : ofType("array").set("items", content(type, property));
         if (context.findContextualValueDeserializer(type, property)
                 instanceof ValueInstantiator.Gettable gettable) {
             ValueInstantiator creator = gettable.getValueInstantiator();
@@ -393,8 +336,29 @@ final class TypeSchema {
         return schema;
     }
 
+    private ObjectNode content(JavaType container, @Nullable BeanProperty property) {
+        ObjectNode schema = schema(container.getContentType(), property);
+        boolean holdsNull =
+                Stream.of(
+                                ArrayDeque.class,
+                                BlockingQueue.class,
+                                ConcurrentMap.class,
+                                Hashtable.class)
+                        .noneMatch(container::isTypeOrSubTypeOf);
+        if (!holdsNull
+                && container.getContentType().isJavaLangObject()
+                && container.getContentType().getTypeHandler() == null) {
+            Stream.of("object", "array", "string", "number", "boolean")
+                    .forEach(schema.putArray("type")::add);
+        }
+        return schema;
+    }
+
     private ObjectNode map(JavaType keyType, Supplier<ObjectNode> value) {
-        ObjectNode keys = keyType.isEnumType() ? constants(keyType, true) : keys(keyType);
+        ObjectNode keys =
+                keyType.isEnumType()
+                        ? EnumSchemas.of(mapper, keyType.getRawClass(), true)
+                        : keys(keyType);
         List<String> names = keys.path("enum").valueStream().map(JsonNode::asString).toList();
         ObjectNode map = ofType("object");
         if (names.size() > MAX_KEY_PROPERTIES) {
@@ -452,7 +416,10 @@ final class TypeSchema {
                     "needs a parameter that @JsonIgnoreProperties removes; annotate the class instead");
         }
         ObjectNode schema =
-                define(List.of(type, names, Objects.toString(tag)), type, () -> object(bean, tag));
+                definitions.use(
+                        List.of(type, names, Objects.toString(tag)),
+                        type.getRawClass(),
+                        () -> object(bean, tag));
         if (endless) {
             return nullable(schema);
         }
@@ -537,11 +504,23 @@ final class TypeSchema {
         }
     }
 
-    /** Returns the properties that the parser reads, with a constructor's in its order. */
+    /** Returns the properties that the parser reads: the constructor's, then in field order. */
     private List<SettableBeanProperty> properties(BeanDeserializerBase bean) {
+        List<AnnotatedField> fields = new ArrayList<>();
+        BeanDescription description = context.introspectBeanDescription(bean.getValueType());
+        description.getClassInfo().fields().forEach(fields::add);
+        List<String> order =
+                description.findProperties().stream()
+                        .filter(BeanPropertyDefinition::hasField)
+                        .sorted(
+                                Comparator.comparingInt(
+                                        property -> fields.indexOf(property.getField())))
+                        .map(BeanPropertyDefinition::getName)
+                        .toList();
         List<SettableBeanProperty> properties = new ArrayList<>();
         bean.properties().forEachRemaining(properties::add);
         properties.removeIf(property -> !isRead(config, property));
+        properties.sort(Comparator.comparingInt(property -> order.indexOf(property.getName())));
         properties.sort(
                 Comparator.comparingInt(property ->
                         property instanceof CreatorProperty
@@ -652,7 +631,7 @@ final class TypeSchema {
                     "has @JsonTypeInfo(include = EXTERNAL_PROPERTY), which is not supported");
         }
         for (BeanDeserializerBase other : all) {
-            if (other != bean
+            if (!other.equals(bean)
                     && properties(bean).stream()
                             .allMatch(own -> other.hasProperty(own.getName()))) {
                 throw unsupported(

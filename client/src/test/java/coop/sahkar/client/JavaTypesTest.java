@@ -118,6 +118,26 @@ class JavaTypesTest {
         assertThat(JavaTypes.schema(Circle.class)).doesNotContain("_type");
     }
 
+    static final class Note {
+        @JsonProperty("why")
+        public String reason = "";
+
+        private String verdict = "";
+
+        @SuppressWarnings("unused")
+        private Object lock = new Object();
+
+        public String getVerdict() {
+            return verdict;
+        }
+    }
+
+    @Test
+    void aClassHasItsVisiblePropertiesInFieldOrder() {
+        assertThat(JavaTypes.schema(Note.class)).contains("\"required\":[\"why\",\"verdict\"]");
+        assertThat(parse("{\"verdict\": \"yes\"}", Note.class).getVerdict()).isEqualTo("yes");
+    }
+
     @Test
     void aMapIsARoot() {
         assertThat(JavaTypes.schema(Map.class)).contains("\"additionalProperties\":{}");

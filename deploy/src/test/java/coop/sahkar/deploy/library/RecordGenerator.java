@@ -24,6 +24,7 @@ final class RecordGenerator {
                     java.nio.file.Path byte[] char[] int[] float[] boolean[] long[][] List<?> Map Tags Amount
                     EnumSet<Color> EnumMap<Coded,Byte> TreeSet<LocalDate> TreeMap<Integer,String> Bean Node Tree
                     Expression Sum Result<Short> Named Wrapped Paired Deduced Renamed Formatted Flat Empty Built
+                    ArrayDeque<Object> java.util.concurrent.ConcurrentHashMap<String,?> Jackson2 Rest
                     """);
 
     private static final List<String> PRIMITIVES =
@@ -33,7 +34,7 @@ final class RecordGenerator {
             words(
                     """
                     List<%s> Set<%s> Collection<%s> Deque<%s> LinkedHashSet<%s> Optional<%s> %s[] Box<%s>
-                    Result<%s> Map<String,%s>
+                    Iterable<%s> Result<%s> Map<String,%s>
                     """);
 
     private static final String DECLARATIONS =
@@ -59,8 +60,8 @@ final class RecordGenerator {
             record Node(char label, Node next) {}
             record Tree(List<Tree> children, Optional<Tree> parent) {}
             static class Tags extends ArrayList<Year> {}
-            static class Bean { public short open; private Date hidden; @JsonIgnore Thread ignored;
-                void setWhen(LocalTime when) {} }
+            static class Bean { public short open; private Date hidden; private Thread internal; @JsonIgnore Thread ignored;
+                public Date getHidden() { return hidden; } void setWhen(LocalTime when) {} }
             sealed interface Expression {}
             sealed interface Leaf extends Expression {}
             record Constant(int value, String type) implements Leaf {}
@@ -88,6 +89,10 @@ final class RecordGenerator {
                 @JsonFormat(pattern = "yyyyMMddHHmmss.SSSZ") Date date,
                 @JsonFormat(pattern = "yyyy-MM-dd HH:mm:ssXXX") Optional<OffsetDateTime> offset,
                 @JsonFormat(shape = JsonFormat.Shape.STRING) BigDecimal price) {}
+            @com.fasterxml.jackson.databind.annotation.JsonNaming(
+                com.fasterxml.jackson.databind.PropertyNamingStrategies.KebabCaseStrategy.class)
+            record Jackson2(@JsonSetter(nulls = Nulls.FAIL) OptionalInt neverNull) {}
+            record Rest(String name, @JsonAnySetter Map<String, Object> rest) {}
             record Flat(int x, @JsonUnwrapped(prefix = "in_") Box<Year> inner) {}
             @JsonDeserialize(builder = Built.Builder.class) static class Built {
                 @JsonPOJOBuilder(withPrefix = "") static class Builder {

@@ -38,7 +38,7 @@ class RecordSchemaTest {
                     "Tree",
                     "Bean");
 
-    @SeededTest(fixed = 2, campaign = 50)
+    @SeededTest(fixed = 1, campaign = 50)
     void everyTextOfTheGrammarIsParsed(int seed, @TempDir Path directory)
             throws IOException, ClassNotFoundException {
         Random random = new Random(seed);

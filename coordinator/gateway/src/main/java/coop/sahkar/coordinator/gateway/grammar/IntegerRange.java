@@ -75,11 +75,15 @@ record IntegerRange(long low, long high) {
         List<String> alternatives = new ArrayList<>();
         String first = Long.toString(from);
         String last = Long.toString(to);
-        for (int length = first.length(); length <= last.length(); length++) {
-            String low = length == first.length() ? first : "1" + "0".repeat(length - 1);
-            String high = length == last.length() ? last : "9".repeat(length);
-            between(low, high, alternatives);
+        if (first.length() == last.length()) {
+            between(first, last, alternatives);
+            return alternatives;
         }
+        between(first, "9".repeat(first.length()), alternatives);
+        if (last.length() - first.length() > 1) {
+            alternatives.add("[1-9] [0-9]{%d,%d}".formatted(first.length(), last.length() - 2));
+        }
+        between("1" + "0".repeat(last.length() - 1), last, alternatives);
         return alternatives;
     }
 
@@ -98,13 +102,16 @@ record IntegerRange(long low, long high) {
             return;
         }
         int trailingDigits = low.length() - commonPrefix - 1;
-        char begin = (char) (low.charAt(commonPrefix) + 1);
-        char end = (char) (high.charAt(commonPrefix) - 1);
+        // A bound that ends in zeros, or in nines, needs no alternatives of its own.
+        boolean roundLow = low.endsWith("0".repeat(trailingDigits));
+        boolean roundHigh = high.endsWith("9".repeat(trailingDigits));
+        char begin = (char) (low.charAt(commonPrefix) + (roundLow ? 0 : 1));
+        char end = (char) (high.charAt(commonPrefix) - (roundHigh ? 0 : 1));
         if (begin <= end) {
             alternatives.add(part(prefix, begin, end, trailingDigits));
         }
         for (int i = commonPrefix + 1; i < low.length(); i++) {
-            if (low.charAt(i) < '9') {
+            if (!roundLow && low.charAt(i) < '9') {
                 alternatives.add(
                         part(
                                 low.substring(0, i),
@@ -112,7 +119,7 @@ record IntegerRange(long low, long high) {
                                 '9',
                                 low.length() - i - 1));
             }
-            if (high.charAt(i) > '0') {
+            if (!roundHigh && high.charAt(i) > '0') {
                 alternatives.add(
                         part(
                                 high.substring(0, i),
@@ -121,8 +128,12 @@ record IntegerRange(long low, long high) {
                                 low.length() - i - 1));
             }
         }
-        alternatives.add(part(low, '1', '0', 0));
-        alternatives.add(part(high, '1', '0', 0));
+        if (!roundLow) {
+            alternatives.add(part(low, '1', '0', 0));
+        }
+        if (!roundHigh) {
+            alternatives.add(part(high, '1', '0', 0));
+        }
     }
 
     /** Matches a prefix, then one digit in a range (unless the range is empty), then any digits. */

@@ -85,7 +85,10 @@ class SchemaGrammarTest {
         "-120, -7",
         "99, 101",
         "1000, 1000",
-        "-1, 0"
+        "-1, 0",
+        "200, 499",
+        "10, 9999",
+        "-32768, 32767"
     })
     void anIntegerRangeMatchesExactlyItsValues(int low, int high) {
         String body = new IntegerRange(low, high).grammar();
@@ -95,6 +98,21 @@ class SchemaGrammarTest {
                     .as("%d in %s", i, body)
                     .isEqualTo(i >= low && i <= high);
         }
+    }
+
+    @Test
+    void manyPropertiesWithOneRangeShareASmallRule() {
+        ObjectNode schema = Json.object();
+        for (int i = 0; i < 200; i++) {
+            schema.withObjectProperty("properties")
+                    .putObject("p" + i)
+                    .put("type", "integer")
+                    .put("minimum", Integer.MIN_VALUE)
+                    .put("maximum", Integer.MAX_VALUE);
+        }
+        assertThat(grammar(schema.toString())).containsOnlyOnce("2147483647");
+        assertThat(new IntegerRange(Integer.MIN_VALUE, Integer.MAX_VALUE).grammar())
+                .hasSizeLessThan(1000);
     }
 
     /** Converts a rule body that references no other rules to a regular expression. */
