@@ -37,6 +37,8 @@
         <project.build.outputTimestamp>2026-11-22T00:00:00Z</project.build.outputTimestamp>
         <!-- Why warnings are errors, and which are not asked for, is in CONTRIBUTING.md. -->
         <lint>-Xlint:all,-processing,-serial,-classfile,-restricted</lint>
+        <!-- Where a module's jars are, within its folder. -->
+        <build.folder>target</build.folder>
         <!-- Only the analysis profile checks the formatting. -->
         <spotless.phase>none</spotless.phase>
         <!-- Ratis needs several common threads, see the launcher. -->
@@ -85,7 +87,6 @@
         <acme4j.version>4.0.0</acme4j.version>
         <commons-compress.version>1.28.0</commons-compress.version>
         <twelvemonkeys.version>3.15.0</twelvemonkeys.version>
-        <jsonschema-generator.version>5.0.0</jsonschema-generator.version>
         <jmdns.version>3.6.5</jmdns.version>
         <zxing.version>3.5.4</zxing.version>
         <oshi.version>7.5.0</oshi.version>
@@ -209,6 +210,7 @@
                 <groupId>coop.sahkar</groupId>
                 <artifactId>sahkar-client</artifactId>
                 <version>${project.version}</version>
+                <classifier>unshaded</classifier>
             </dependency>
             <dependency>
                 <groupId>coop.sahkar</groupId>
@@ -569,9 +571,10 @@
             </activation>
             <properties>
                 <maven.test.skip>true</maven.test.skip>
+                <build.folder>target/quick</build.folder>
             </properties>
             <build>
-                <directory>${project.basedir}/target/quick</directory>
+                <directory>${project.basedir}/${build.folder}</directory>
             </build>
         </profile>
         <!-- Runs tests on the classes and the distribution of the previous build, and changes neither. -->

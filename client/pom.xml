@@ -16,35 +16,53 @@
         <maven.compiler.release>17</maven.compiler.release>
     </properties>
 
+    <!-- Applications inherit no third-party artifact: each one is optional, and the jar has a relocated copy. -->
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>
             <artifactId>sahkar-proto</artifactId>
+            <exclusions>
+                <exclusion>
+                    <groupId>*</groupId>
+                    <artifactId>*</artifactId>
+                </exclusion>
+            </exclusions>
         </dependency>
         <dependency>
             <groupId>io.grpc</groupId>
             <artifactId>grpc-netty-shaded</artifactId>
+            <optional>true</optional>
+        </dependency>
+        <dependency>
+            <groupId>io.grpc</groupId>
+            <artifactId>grpc-protobuf</artifactId>
+            <optional>true</optional>
+        </dependency>
+        <dependency>
+            <groupId>io.grpc</groupId>
+            <artifactId>grpc-stub</artifactId>
+            <optional>true</optional>
+        </dependency>
+        <dependency>
+            <groupId>com.google.protobuf</groupId>
+            <artifactId>protobuf-java</artifactId>
+            <optional>true</optional>
+        </dependency>
+        <dependency>
+            <groupId>org.jspecify</groupId>
+            <artifactId>jspecify</artifactId>
+            <optional>true</optional>
         </dependency>
         <dependency>
             <groupId>tools.jackson.core</groupId>
             <artifactId>jackson-core</artifactId>
             <version>${jackson.version}</version>
+            <optional>true</optional>
         </dependency>
         <!-- Schemas from Java types, and values of those types from responses. -->
         <dependency>
             <groupId>tools.jackson.core</groupId>
             <artifactId>jackson-databind</artifactId>
-        </dependency>
-        <dependency>
-            <groupId>com.github.victools</groupId>
-            <artifactId>jsonschema-generator</artifactId>
-            <version>${jsonschema-generator.version}</version>
-            <optional>true</optional>
-        </dependency>
-        <dependency>
-            <groupId>com.github.victools</groupId>
-            <artifactId>jsonschema-module-jackson</artifactId>
-            <version>${jsonschema-generator.version}</version>
             <optional>true</optional>
         </dependency>
         <dependency>
@@ -81,8 +99,20 @@
                     <!-- Otherwise a second build would shade the shaded jar. -->
                     <forceCreation>true</forceCreation>
                 </configuration>
+                <executions>
+                    <!-- For the distribution, which has the same libraries already. -->
+                    <execution>
+                        <id>unshaded</id>
+                        <goals>
+                            <goal>jar</goal>
+                        </goals>
+                        <configuration>
+                            <classifier>unshaded</classifier>
+                        </configuration>
+                    </execution>
+                </executions>
             </plugin>
-            <!-- A private copy of the schema generator: OpenAI's and Anthropic's SDKs need an incompatible version. -->
+            <!-- See "Packaging" in docs/internals/client-library.md. -->
             <plugin>
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-shade-plugin</artifactId>
@@ -95,31 +125,134 @@
                         <configuration>
                             <createDependencyReducedPom>false</createDependencyReducedPom>
                             <artifactSet>
-                                <includes>
-                                    <include>com.github.victools:*</include>
-                                    <include>com.fasterxml:classmate</include>
-                                </includes>
+                                <excludes>
+                                    <!-- Annotations, and messages that only gRPC's rich errors use. -->
+                                    <exclude>com.google.android:*</exclude>
+                                    <exclude>com.google.api.grpc:*</exclude>
+                                    <exclude>com.google.code.findbugs:*</exclude>
+                                    <exclude>com.google.errorprone:*</exclude>
+                                    <exclude>com.google.j2objc:*</exclude>
+                                    <exclude>org.codehaus.mojo:*</exclude>
+                                    <exclude>org.jspecify:*</exclude>
+                                    <exclude>org.slf4j:*</exclude>
+                                </excludes>
                             </artifactSet>
                             <relocations>
+                                <!-- The types shared with sahkar-proto keep their names. The first match wins;
+                                     excludes would make shading several times slower. -->
                                 <relocation>
-                                    <pattern>com.github.victools</pattern>
-                                    <shadedPattern>sahkar.shaded.victools</shadedPattern>
+                                    <pattern>coop.sahkar.proto.MarkedText</pattern>
+                                    <shadedPattern>coop.sahkar.proto.MarkedText</shadedPattern>
                                 </relocation>
                                 <relocation>
-                                    <pattern>com.fasterxml.classmate</pattern>
-                                    <shadedPattern>sahkar.shaded.classmate</shadedPattern>
+                                    <pattern>coop.sahkar.proto.Problem</pattern>
+                                    <shadedPattern>coop.sahkar.proto.Problem</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.RouteStage</pattern>
+                                    <shadedPattern>coop.sahkar.proto.RouteStage</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.Span</pattern>
+                                    <shadedPattern>coop.sahkar.proto.Span</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.Internal</pattern>
+                                    <shadedPattern>coop.sahkar.proto.Internal</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.time</pattern>
+                                    <shadedPattern>coop.sahkar.proto.time</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.tls.PeerRule</pattern>
+                                    <shadedPattern>coop.sahkar.proto.tls.PeerRule</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.tls.PublicTrust</pattern>
+                                    <shadedPattern>coop.sahkar.proto.tls.PublicTrust</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.tls.RawChannel</pattern>
+                                    <shadedPattern>coop.sahkar.proto.tls.RawChannel</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto.tls.Transport</pattern>
+                                    <shadedPattern>coop.sahkar.proto.tls.Transport</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>coop.sahkar.proto</pattern>
+                                    <shadedPattern>sahkar.shaded.proto</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>com.fasterxml</pattern>
+                                    <shadedPattern>sahkar.shaded.fasterxml</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>com.google</pattern>
+                                    <shadedPattern>sahkar.shaded.google</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>io.grpc</pattern>
+                                    <shadedPattern>sahkar.shaded.grpc</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>io.perfmark</pattern>
+                                    <shadedPattern>sahkar.shaded.perfmark</shadedPattern>
+                                </relocation>
+                                <relocation>
+                                    <pattern>tools.jackson</pattern>
+                                    <shadedPattern>sahkar.shaded.jackson</shadedPattern>
                                 </relocation>
                             </relocations>
                             <filters>
                                 <filter>
-                                    <artifact>com.*:*</artifact>
+                                    <artifact>coop.sahkar:sahkar-proto</artifact>
                                     <excludes>
-                                        <exclude>**/module-info.class</exclude>
-                                        <exclude>META-INF/MANIFEST.MF</exclude>
+                                        <exclude>%regex[coop/sahkar/proto/(MarkedText|Problem|RouteStage|Span|Internal|time).*]</exclude>
+                                        <exclude>%regex[coop/sahkar/proto/tls/(PeerRule|PublicTrust|RawChannel|Transport).*]</exclude>
                                         <exclude>META-INF/maven/**</exclude>
                                     </excludes>
                                 </filter>
+                                <!-- The client uses the JDK's TLS and NIO. -->
+                                <filter>
+                                    <artifact>io.grpc:grpc-netty-shaded</artifact>
+                                    <excludes>
+                                        <exclude>META-INF/native*/**</exclude>
+                                        <exclude>META-INF/license/**</exclude>
+                                        <exclude>META-INF/*.properties</exclude>
+                                        <exclude>META-INF/services/reactor.*</exclude>
+                                        <exclude>**/channel/epoll/**</exclude>
+                                    </excludes>
+                                </filter>
+                                <filter>
+                                    <artifact>*:*</artifact>
+                                    <excludes>
+                                        <exclude>**/*.proto</exclude>
+                                        <exclude>**/module-info.class</exclude>
+                                        <exclude>META-INF/LICENSE*</exclude>
+                                        <exclude>META-INF/maven/com.*/**</exclude>
+                                        <exclude>META-INF/maven/tools.*/**</exclude>
+                                        <exclude>META-INF/proguard/**</exclude>
+                                        <exclude>META-INF/versions/**</exclude>
+                                    </excludes>
+                                </filter>
                             </filters>
+                            <transformers>
+                                <transformer implementation="org.apache.maven.plugins.shade.resource.ServicesResourceTransformer"/>
+                                <transformer implementation="org.apache.maven.plugins.shade.resource.ManifestResourceTransformer"/>
+                                <transformer implementation="org.apache.maven.plugins.shade.resource.AppendingTransformer">
+                                    <resource>META-INF/NOTICE</resource>
+                                </transformer>
+                                <transformer implementation="org.apache.maven.plugins.shade.resource.IncludeResourceTransformer">
+                                    <resource>META-INF/sahkar/LICENSE</resource>
+                                    <file>${project.basedir}/../LICENSE</file>
+                                </transformer>
+                                <transformer implementation="org.apache.maven.plugins.shade.resource.IncludeResourceTransformer">
+                                    <resource>META-INF/sahkar/NOTICE</resource>
+                                    <file>${project.basedir}/../NOTICE</file>
+                                </transformer>
+                            </transformers>
                         </configuration>
                     </execution>
                 </executions>

@@ -41,6 +41,12 @@
         <dependency>
             <groupId>coop.sahkar</groupId>
             <artifactId>sahkar-client</artifactId>
+            <classifier>unshaded</classifier>
+        </dependency>
+        <!-- The client excludes its dependencies. -->
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-proto</artifactId>
         </dependency>
         <dependency>
             <groupId>info.picocli</groupId>

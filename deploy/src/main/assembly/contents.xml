@@ -4,11 +4,15 @@
             <source>${project.basedir}/cli/target/donor-jars.txt</source>
             <outputDirectory>lib</outputDirectory>
         </file>
-        <!-- The parent of the client's POM, for the pool's Maven repository. -->
+        <!-- For the pool's Maven repository; not on the class path. -->
         <file>
             <source>${maven.multiModuleProjectDirectory}/pom.xml</source>
-            <outputDirectory>lib</outputDirectory>
+            <outputDirectory>lib/maven</outputDirectory>
             <destName>sahkar-parent.pom</destName>
+        </file>
+        <file>
+            <source>${maven.multiModuleProjectDirectory}/client/${build.folder}/sahkar-client-${project.version}.jar</source>
+            <outputDirectory>lib/maven</outputDirectory>
         </file>
     </files>
     <fileSets>

@@ -36,7 +36,7 @@ class Java17Test {
     private static final String DEPENDENCY_JARS =
             ".*(coop.sahkar|sahkar-proto|io.grpc|io.perfmark|com.google.(protobuf|api|guava|code|android|j2objc)"
                     + "|error_prone_annotations|animal-sniffer|tools.jackson|org.slf4j|org.jspecify"
-                    + "|com.github.victools|com.fasterxml).*[.]jar";
+                    + "|com.fasterxml).*[.]jar";
 
     @Test
     @SystemStage

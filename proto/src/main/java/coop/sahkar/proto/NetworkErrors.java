@@ -49,7 +49,9 @@ public final class NetworkErrors {
                                     "(?s)Status\\{code=%s, description=(.*?), cause=.*\\}"
                                             .formatted(CODE)),
                             match -> match.group(2).equals("null") ? code(match) : match.group(2)),
-                    rule("\\b(?:javax?\\.net|io\\.grpc|io\\.netty)\\.[\\w.$]+Exception: ", ""),
+                    rule(
+                            "\\b(?:javax?\\.net|io\\.grpc|io\\.netty|sahkar\\.shaded)\\.[\\w.$]+Exception: ",
+                            ""),
                     rule("\\b" + CODE + ": ", ""),
                     new Rule(Pattern.compile("(?<=\\()" + CODE + "(?=\\))"), NetworkErrors::code),
                     rule("\\b\\w++\\(\\.\\.\\) failed(?: with error\\(-?\\d+\\))?: ", ""),

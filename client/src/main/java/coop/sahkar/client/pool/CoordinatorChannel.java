@@ -2,6 +2,8 @@ package coop.sahkar.client.pool;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.ChannelSecurity;
+import coop.sahkar.proto.tls.InterceptorBridge;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.ConnectivityState;
@@ -75,10 +77,11 @@ final class CoordinatorChannel {
             String key,
             Transport transport,
             Time time) {
-        return transport
-                .secure(
+        return ChannelSecurity.apply(
                         NettyChannelBuilder.forAddress(address.host(), address.port()),
+                        transport,
                         PeerRule.COORDINATOR)
+                .intercept(InterceptorBridge.interceptorsOf(transport))
                 .withOption(
                         ChannelOption.CONNECT_TIMEOUT_MILLIS,
                         (int) Math.min(connectMillis, Integer.MAX_VALUE))

@@ -21,16 +21,19 @@ import java.nio.file.Path;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.json.JsonMapper;
 
-/** A Maven project outside the checkout gets the library from a pool, and uses it on Java 17. */
+/** Maven projects outside the checkout get the library from a pool, and use it on Java 17. */
 @SystemStage
 class JavaLibraryIT {
     private static final String STORE_PASSWORD = "changeit";
+    private static final String AUTHORITY = "data/coordinator/tls/ca.pem";
+    private static final Path PROJECTS = Path.of("src/test/library");
     private static final String FALLBACK_RESPONSE =
             """
             data: {"choices":[{"delta":{"content":"From the other provider."},"finish_reason":"stop"}]}
@@ -41,6 +44,15 @@ class JavaLibraryIT {
 
     @TempDir private Path scratch = Path.of("");
     private final ResourceScope resources = new ResourceScope();
+    private final int port = FreePort.pick();
+    private final int localPort = FreePort.pick();
+    private final String url = "https://pool.test:" + port;
+    private final String localUrl = "http://127.0.0.1:" + localPort;
+    private Path java17 = Path.of("");
+    private List<String> trust = List.of();
+    private String key = "";
+
+    JavaLibraryIT() throws IOException {}
 
     @AfterEach
     void stop() {
@@ -48,58 +60,73 @@ class JavaLibraryIT {
     }
 
     @Test
-    void anApplicationEmbedsReranksCallsAToolReturnsARecordAndFallsBack() throws Exception {
-        Path java17 = Java17.home().orElse(null);
-        assumeTrue(java17 != null, "the client on Java 17: no JDK 17 is installed");
+    void applicationsUseTheLibraryWhateverManagesTheirVersionsOrPacksThem() throws Exception {
+        Optional<Path> jdk = Java17.home();
+        assumeTrue(jdk.isPresent(), "the client on Java 17: no JDK 17 is installed");
+        java17 = jdk.get();
+        Node coordinator = startPool();
+        String authority = scratch.resolve(AUTHORITY).toString();
+        String fallback = "http://127.0.0.1:" + fallback().getAddress().getPort() + "/v1";
+
+        assertThatGrpcWorksBesideTheClient(authority);
+        List<Node> kitchens =
+                List.of(
+                        startKitchen(springBoot("3.5.16"), localUrl, fallback),
+                        startKitchen(springBoot("4.0.10"), url, fallback, authority),
+                        startKitchen(project("shaded", "shaded"), url, fallback));
+        kitchens.forEach(kitchen -> PublicPool.awaitOutput(kitchen, "Stop the pool"));
+        coordinator.kill();
+
+        for (Node kitchen : kitchens) {
+            kitchen.closeInput();
+            assertThat(finish(kitchen))
+                    .containsPattern("piece: .*\\Rpiece: ")
+                    .containsPattern("call: Timer\\[food=\\w+] from \\{\\s*\"dish\"")
+                    .contains(
+                            "dimensions: 384",
+                            "best: Boil an egg",
+                            "record: Verdict[food=",
+                            "fallback: From the other provider.");
+            System.out.println(kitchen.output());
+        }
+    }
+
+    private void assertThatGrpcWorksBesideTheClient(String authority) throws Exception {
+        Path project = project("protocol", "protocol");
+        // The JVM that knows the pool's name knows no other, so third-party libraries come first.
+        build(project, List.of(), localUrl);
+        Folders.delete(scratch.resolve("repository/coop"));
+        Folders.delete(project.resolve("target"));
+        build(project, trust, url);
+
+        ProcessBuilder program =
+                java(project, "-cp", "target/classes:target/dependency/*", "Application");
+        program.command().addAll(List.of("127.0.0.1:" + localPort, "127.0.0.1:" + port, authority));
+        program.environment().put("POOL_KEY", key);
+        assertThat(finish(resources.add(Node.start(program, "protocol", scratch))))
+                .contains("stub: 3 models", "client: 3 models", "tokens: 4");
+    }
+
+    /** Returns the coordinator of a pool that serves three models. */
+    private Node startPool() throws Exception {
         Path encoders =
                 ConfiguredPath.orSkip(
                         "sahkar.test.encoders", "the folder of make_encoders.py", "real encoders");
         Path model = ConfiguredPath.orSkip("sahkar.test.model", "a GGUF file", "a real model");
-        int port = FreePort.pick();
-        int localPort = FreePort.pick();
-        String url = "https://pool.test:" + port;
         Path certificate = scratch.resolve("fullchain.pem");
-
-        Node coordinator = startCoordinator(url, port, localPort, certificate);
+        Node coordinator = startCoordinator(certificate);
+        trust = trusting(certificate);
         start("worker", "--memory", "1G", "--drain-timeout", 0);
         publish(model, "chat");
         publish(encoders.resolve("all-MiniLM-L6-v2-F16.gguf"), "embed");
         publish(encoders.resolve("ms-marco-MiniLM-L6-v2-F16.gguf"), "rerank");
-        String key =
+        key =
                 PublicPool.find(
                         "sk-sahkar-\\S+", finish(start("keys", "create", "--account", "asha")));
-
-        Path project = scratch.resolve("kitchen");
-        Folders.copy(Path.of("src/test/library"), project);
-        List<String> trust = trusting(java17, certificate);
-        // The JVM that knows the pool's name knows no other, so third-party libraries come first.
-        String version =
-                JsonMapper.shared()
-                        .readTree(new Http("127.0.0.1:" + localPort).get("/v1/installer").body())
-                        .path("maven_version")
-                        .asString();
-        build(project, java17, List.of(), "http://127.0.0.1:" + localPort, version);
-        Folders.delete(scratch.resolve("repository/coop"));
-        Folders.delete(project.resolve("target"));
-        build(project, java17, trust, url, version);
-
-        Node kitchen = startApplication(project, java17, trust, url, key);
-        PublicPool.awaitOutput(kitchen, "Stop the pool");
-        coordinator.kill();
-        kitchen.closeInput();
-
-        assertThat(finish(kitchen))
-                .contains(
-                        "dimensions: 384",
-                        "best: Boil an egg",
-                        "record: Verdict[food=",
-                        "call: Timer[food=",
-                        "fallback: From the other provider.");
-        System.out.println(kitchen.output());
+        return coordinator;
     }
 
-    private Node startCoordinator(String url, int port, int localPort, Path certificate)
-            throws Exception {
+    private Node startCoordinator(Path certificate) throws Exception {
         OpenSsl.selfSigned(certificate, scratch.resolve("key.pem"), "DNS:pool.test");
         Node coordinator =
                 start(
@@ -123,28 +150,44 @@ class JavaLibraryIT {
         return coordinator;
     }
 
-    private Node startApplication(
-            Path project, Path java17, List<String> trust, String url, String key)
-            throws IOException {
-        HttpServer fallback = fallback();
-        ProcessBuilder application = new ProcessBuilder(java17.resolve("bin/java").toString());
-        application.command().addAll(trust);
-        application
-                .command()
-                .addAll(
-                        List.of(
-                                "-cp",
-                                "target/classes:target/dependency/*",
-                                "Kitchen",
-                                url,
-                                "http://127.0.0.1:" + fallback.getAddress().getPort() + "/v1"));
-        application.directory(project.toFile()).environment().put("SAHKAR_API_KEY", key);
-        return resources.add(Node.start(application, "kitchen", scratch));
+    private Path project(String template, String name) throws IOException {
+        Path project = scratch.resolve(name);
+        Folders.copy(PROJECTS.resolve(template), project);
+        return project;
+    }
+
+    private Path springBoot(String version) throws IOException {
+        Path project = project("spring-boot", "spring-boot-" + version);
+        Path pom = project.resolve("pom.xml");
+        Files.writeString(pom, Files.readString(pom).replace("SPRING_BOOT_VERSION", version));
+        return project;
+    }
+
+    private Node startKitchen(Path project, String... arguments) throws Exception {
+        Files.copy(PROJECTS.resolve("Kitchen.java"), project.resolve("Kitchen.java"));
+        build(project, List.of(), localUrl);
+        ProcessBuilder application = java(project, "-jar", "target/kitchen.jar");
+        application.command().addAll(List.of(arguments));
+        application.environment().put("SAHKAR_API_KEY", key);
+        return resources.add(Node.start(application, project.getFileName().toString(), scratch));
+    }
+
+    private ProcessBuilder java(Path project, String... arguments) {
+        ProcessBuilder java =
+                new ProcessBuilder(
+                        java17.resolve("bin/java").toString(), "-XX:TieredStopAtLevel=1");
+        java.command().addAll(trust);
+        java.command().addAll(List.of(arguments));
+        return java.directory(project.toFile());
     }
 
     /** The build's own repository supplies what it has of plugins and third-party libraries. */
-    private void build(Path project, Path java17, List<String> trust, String url, String version)
-            throws IOException {
+    private void build(Path project, List<String> jvmOptions, String poolUrl) throws Exception {
+        String version =
+                JsonMapper.shared()
+                        .readTree(new Http("127.0.0.1:" + localPort).get("/v1/installer").body())
+                        .path("maven_version")
+                        .asString();
         ProcessBuilder maven =
                 new ProcessBuilder(
                         System.getProperty("sahkar.test.maven", "mvn"),
@@ -155,16 +198,15 @@ class JavaLibraryIT {
                                 + System.getProperty(
                                         "localRepository",
                                         System.getProperty("user.home") + "/.m2/repository"),
-                        "-Dpool.url=" + url,
-                        "-Dpool.version=" + version,
-                        "org.apache.maven.plugins:maven-compiler-plugin:3.16.0:compile",
-                        "org.apache.maven.plugins:maven-dependency-plugin:3.7.0:copy-dependencies");
+                        "-Dpool.url=" + poolUrl,
+                        "-Dpool.version=" + version);
         maven.directory(project.toFile())
                 .environment()
                 .keySet()
                 .removeIf(name -> name.startsWith("MAVEN_"));
         maven.environment().put("JAVA_HOME", java17.toString());
-        maven.environment().put("MAVEN_OPTS", "-XX:TieredStopAtLevel=1 " + String.join(" ", trust));
+        maven.environment()
+                .put("MAVEN_OPTS", "-XX:TieredStopAtLevel=1 " + String.join(" ", jvmOptions));
         finish(resources.add(Node.start(maven, "maven", scratch)));
         assertThat(scratch.resolve("repository/coop/sahkar/sahkar-client"))
                 .isDirectoryRecursivelyContaining("glob:**.jar");
@@ -174,10 +216,10 @@ class JavaLibraryIT {
      * Returns JVM options that resolve the pool's name, and trust its certificate like a public
      * one.
      */
-    private List<String> trusting(Path java, Path certificate) throws Exception {
+    private List<String> trusting(Path certificate) throws Exception {
         KeyStore roots =
                 KeyStore.getInstance(
-                        java.resolve("lib/security/cacerts").toFile(),
+                        java17.resolve("lib/security/cacerts").toFile(),
                         STORE_PASSWORD.toCharArray());
         Path file = scratch.resolve("cacerts");
         try (InputStream in = Files.newInputStream(certificate);

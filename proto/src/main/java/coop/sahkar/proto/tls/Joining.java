@@ -104,7 +104,7 @@ public final class Joining {
     }
 
     private SslContext pinnedContext(JoinToken token) {
-        return NodeTls.nodeClient(
+        return ChannelSecurity.nodeClient(
                 SslContextBuilder.forClient()
                         .trustManager(new PinnedTrustManager(token.fingerprint(), unixMillis)));
     }

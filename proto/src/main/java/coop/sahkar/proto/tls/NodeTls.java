@@ -2,7 +2,6 @@ package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
-import io.grpc.netty.shaded.io.netty.handler.ssl.ApplicationProtocolConfig;
 import io.grpc.netty.shaded.io.netty.handler.ssl.ClientAuth;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContextBuilder;
@@ -84,26 +83,8 @@ public final class NodeTls {
 
     /** Creates a client context, for outgoing gRPC or other Netty connections. */
     public SslContext dialling(PeerRule rule) {
-        return nodeClient(
+        return ChannelSecurity.nodeClient(
                 SslContextBuilder.forClient().keyManager(keyManager).trustManager(trust(rule)));
-    }
-
-    /** Builds the context of a client that expects a certificate from the co-operative's CA. */
-    static SslContext nodeClient(SslContextBuilder builder) {
-        try {
-            return GrpcSslContexts.configure(builder.protocols(PROTOCOL), SslProvider.JDK)
-                    .applicationProtocolConfig(
-                            new ApplicationProtocolConfig(
-                                    ApplicationProtocolConfig.Protocol.ALPN,
-                                    ApplicationProtocolConfig.SelectorFailureBehavior.NO_ADVERTISE,
-                                    ApplicationProtocolConfig.SelectedListenerFailureBehavior
-                                            .ACCEPT,
-                                    "h2",
-                                    ALPN_PROTOCOL))
-                    .build();
-        } catch (SSLException e) {
-            throw new IllegalStateException("this JVM does not support " + PROTOCOL, e);
-        }
     }
 
     /** Creates a server context that requires a client certificate. */

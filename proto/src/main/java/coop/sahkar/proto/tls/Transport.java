@@ -2,13 +2,8 @@ package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.web.EnvProxySelector;
 import io.grpc.ClientInterceptor;
-import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
-import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
-import io.grpc.netty.shaded.io.netty.handler.ssl.SslContextBuilder;
-import io.grpc.netty.shaded.io.netty.handler.ssl.SslProvider;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.cert.CertificateException;
@@ -16,7 +11,9 @@ import java.security.cert.X509Certificate;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
-import javax.net.ssl.SSLException;
+import java.util.function.UnaryOperator;
+import javax.net.ssl.KeyManager;
+import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 
 /** The security of outgoing connections: plaintext, for use on one machine, or TLS. */
@@ -24,35 +21,34 @@ public final class Transport {
     /** Plaintext, without authentication. */
     public static final Transport OPEN = new Transport(null, null, false);
 
-    private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
-
+    // This class must load without gRPC, which an application of the client need not have.
     private final @Nullable NodeTls tls;
-    private final @Nullable Function<PeerRule, SslContext> clientContexts;
+    private final @Nullable Function<PeerRule, X509TrustManager> trust;
     private final boolean publicCa;
     private final List<ClientInterceptor> interceptors;
 
     private Transport(
             @Nullable NodeTls tls,
-            @Nullable Function<PeerRule, SslContext> clientContexts,
+            @Nullable Function<PeerRule, X509TrustManager> trust,
             boolean publicCa) {
-        this(tls, clientContexts, publicCa, List.of());
+        this(tls, trust, publicCa, List.of());
     }
 
     private Transport(
             @Nullable NodeTls tls,
-            @Nullable Function<PeerRule, SslContext> clientContexts,
+            @Nullable Function<PeerRule, X509TrustManager> trust,
             boolean publicCa,
             List<ClientInterceptor> interceptors) {
         this.interceptors = interceptors;
         this.publicCa = publicCa;
         this.tls = tls;
-        this.clientContexts = clientContexts;
+        this.trust = trust;
     }
 
     /** Mutual TLS with this node's certificate. */
     @Internal
     public static Transport of(NodeTls tls) {
-        return new Transport(tls, tls::dialling, false);
+        return new Transport(tls, tls::trust, false);
     }
 
     /**
@@ -73,33 +69,14 @@ public final class Transport {
         }
     }
 
-    private static SslContext trusting(X509Certificate authority, PeerRule rule) {
-        return NodeTls.nodeClient(
-                SslContextBuilder.forClient()
-                        .trustManager(
-                                new PeerTrustManager(
-                                        authority,
-                                        rule,
-                                        serial -> false,
-                                        Time.system()::unixMillis)));
+    private static X509TrustManager trusting(X509Certificate authority, PeerRule rule) {
+        return new PeerTrustManager(authority, rule, serial -> false, Time.system()::unixMillis);
     }
 
     /** TLS for API users of a pool with a public certificate, which is verified by host name. */
     @Internal
     public static Transport publiclyTrusted(PublicTrust trust) {
-        try {
-            // With only TLS 1.3, the ClientHello would look like that of an older node.
-            SslContext context =
-                    GrpcSslContexts.configure(
-                                    SslContextBuilder.forClient()
-                                            .trustManager(trust.manager())
-                                            .protocols(NodeTls.PROTOCOL, "TLSv1.2"),
-                                    SslProvider.JDK)
-                            .build();
-            return new Transport(null, rule -> context, true);
-        } catch (SSLException e) {
-            throw new IllegalStateException("this JVM does not support " + NodeTls.PROTOCOL, e);
-        }
+        return new Transport(null, rule -> trust.manager(), true);
     }
 
     /** True if servers are verified by host name, instead of by a co-operative's CA. */
@@ -113,9 +90,33 @@ public final class Transport {
         return Optional.ofNullable(tls);
     }
 
-    /** Returns a copy whose calls pass through this interceptor, in place of any earlier one. */
+    /** Verifies the server's certificate; empty for plaintext. */
+    @Internal
+    public Optional<X509TrustManager> trustManager(PeerRule expected) {
+        return Optional.ofNullable(trust).map(managers -> managers.apply(expected));
+    }
+
+    /** Presents the client certificate; empty without one. */
+    @Internal
+    public Optional<KeyManager> keyManager() {
+        return tls == null ? Optional.empty() : Optional.of(tls.keyManager());
+    }
+
+    /** The interceptors, in a form that another copy of gRPC can run. */
+    @Internal
+    public List<UnaryOperator<RawChannel>> rawInterceptors() {
+        return interceptors.isEmpty()
+                ? List.of() // Linking the method reference loads gRPC.
+                : interceptors.stream().map(InterceptorBridge::wrap).toList();
+    }
+
+    /**
+     * Returns a copy whose calls pass through this interceptor, in place of any earlier one. In the
+     * client's calls it sees messages as {@code byte[]}, and of the call options only the deadline,
+     * the executor and wait-for-ready take effect.
+     */
     public Transport withInterceptor(ClientInterceptor interceptor) {
-        return new Transport(tls, clientContexts, publicCa, List.of(interceptor));
+        return new Transport(tls, trust, publicCa, List.of(interceptor));
     }
 
     /** Creates a channel builder for a node. */
@@ -130,14 +131,6 @@ public final class Transport {
      */
     @Internal
     public NettyChannelBuilder secure(NettyChannelBuilder builder, PeerRule expected) {
-        builder.intercept(interceptors);
-        if (clientContexts != null
-                && expected.equals(PeerRule.COORDINATOR)
-                && PROXIES.isConfigured()) {
-            builder.proxyDetector(PROXIES::tunnelTo);
-        }
-        return clientContexts == null
-                ? builder.usePlaintext()
-                : builder.useTransportSecurity().sslContext(clientContexts.apply(expected));
+        return ChannelSecurity.apply(builder.intercept(interceptors), this, expected);
     }
 }

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.proto.tls.DownloadSignature;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -77,7 +78,9 @@ public final class InstallerRoutes {
             return;
         }
         InstallerRoutes routes = new InstallerRoutes(pool, options, trusted, source);
-        builder.service(ApiPaths.INSTALLER, (_, _) -> routes.describe());
+        builder.service(
+                ApiPaths.INSTALLER,
+                (context, _) -> HttpResponse.of(routes::describe, context.blockingTaskExecutor()));
         builder.service(
                 "/install.sh",
                 (context, _) -> routes.signed(context, "", routes.scripts(context).sh()));
@@ -108,8 +111,12 @@ public final class InstallerRoutes {
         }
         InstallScripts scripts = scripts(options.baseUrl(pool));
         boolean isTrusted = trusted.getAsBoolean();
-        ObjectNode body =
-                Json.object().put("version", version).put("maven_version", maven.version());
+        ObjectNode body = Json.object().put("version", version);
+        try {
+            body.put("maven_version", maven.version());
+        } catch (IOException e) {
+            LOG.warn("Cannot read the Java library: {}", e.toString());
+        }
         Archives.PLATFORMS.stream()
                 .filter(name -> archives.platforms().contains(name) || llama.offers(name))
                 .forEach(body.putArray("platforms")::add);

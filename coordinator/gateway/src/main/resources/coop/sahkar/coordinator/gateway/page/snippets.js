@@ -38,6 +38,23 @@ function shellQuote(text) {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
+/** Maven and Gradle refuse a remote repository without TLS by default. @param {string} root */
+function plainHttpSettings(root) {
+  const { protocol, hostname } = new URL(root);
+  if (protocol !== "http:" || hostname === "127.0.0.1") return "";
+  return `
+
+This pool has no TLS, so use its repository only on a network that you trust.
+Allow it in ~/.m2/settings.xml:
+<settings>
+    <mirrors>
+        <mirror><id>sahkar</id><mirrorOf>sahkar</mirrorOf><url>${root}/maven</url></mirror>
+    </mirrors>
+</settings>
+Or in build.gradle:
+repositories { maven { url = "${root}/maven"; allowInsecureProtocol = true } }`;
+}
+
 /**
  * Publishers choose model names, so each snippet quotes them for its language.
  * @type {Record<keyof typeof CLIENTS, (target: Target) => string>}
@@ -80,7 +97,7 @@ public class Chat {
         <artifactId>sahkar-client</artifactId>
         <version>${version}</version>
     </dependency>
-</dependencies>
+</dependencies>${plainHttpSettings(root)}
 */`,
 
   codex: ({ baseUrl, model, context }) => `# ~/.codex/config.toml

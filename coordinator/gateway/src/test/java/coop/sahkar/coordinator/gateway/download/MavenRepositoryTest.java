@@ -14,6 +14,8 @@ import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class MavenRepositoryTest {
     private static final String POM =
@@ -23,17 +25,18 @@ class MavenRepositoryTest {
 
     @BeforeEach
     void createDistribution() throws IOException {
-        Path lib = Files.createDirectory(folder.resolve("lib"));
-        Files.writeString(lib.resolve("sahkar-parent.pom"), POM);
-        for (String artifact : List.of("sahkar-proto", "sahkar-client")) {
-            try (FileSystem jar =
-                    FileSystems.newFileSystem(
-                            lib.resolve(artifact + "-0.2.0.jar"), Map.of("create", true))) {
-                Path inside =
-                        Files.createDirectories(
-                                jar.getPath("META-INF/maven/coop.sahkar", artifact));
-                Files.writeString(inside.resolve("pom.xml"), POM);
-            }
+        Path maven = Files.createDirectories(folder.resolve("lib/maven"));
+        Files.writeString(maven.resolve("sahkar-parent.pom"), POM);
+        build("lib", "sahkar-proto", POM);
+        build("lib/maven", "sahkar-client", POM);
+    }
+
+    private void build(String lib, String artifact, String pom) throws IOException {
+        Path file = folder.resolve(lib).resolve(artifact + "-0.2.0.jar");
+        try (FileSystem jar = FileSystems.newFileSystem(file, Map.of("create", true))) {
+            Path inside =
+                    Files.createDirectories(jar.getPath("META-INF/maven/coop.sahkar", artifact));
+            Files.writeString(inside.resolve("pom.xml"), pom);
         }
     }
 
@@ -57,10 +60,38 @@ class MavenRepositoryTest {
                 .contains("<release>0.2.0-2.b<", "<version>0.2.0-1.a<");
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"0.2.0+1.a.dirty", "0.2.0+unknown"})
+    void aBuildThatNoCommitIdentifiesGetsAVersionFromItsContent(String name) throws IOException {
+        String first = release(name).version();
+        assertThat(first).startsWith(name.replace('+', '-')).isEqualTo(release(name).version());
+
+        build("lib/maven", "sahkar-client", POM + " ");
+
+        String second = release(name).version();
+        assertThat(second).isNotEqualTo(first);
+        assertThat(release(name).find(clientJar(second)).orElseThrow())
+                .hasSameBinaryContentAs(folder.resolve("lib/maven/sahkar-client-0.2.0.jar"));
+    }
+
+    @Test
+    void aRebuildOfACommitDoesNotChangeAVersionThatWasServed() throws IOException {
+        List<String> jar = clientJar("0.2.0-1.a");
+        byte[] served = Files.readAllBytes(release("0.2.0+1.a").find(jar).orElseThrow());
+
+        build("lib/maven", "sahkar-client", POM + " ");
+
+        assertThat(release("0.2.0+1.a").find(jar).orElseThrow()).hasBinaryContent(served);
+    }
+
+    private static List<String> clientJar(String version) {
+        return List.of("sahkar-client", version, "sahkar-client-" + version + ".jar");
+    }
+
     @Test
     void aPathStaysWithinTheRepository() throws IOException {
         MavenRepository repository = release("0.2.0+1.a");
         assertThat(repository.find(List.of("sahkar-client", "0.2.0-1.a"))).isEmpty();
-        assertThat(repository.find(List.of("..", "lib", "sahkar-parent.pom"))).isEmpty();
+        assertThat(repository.find(List.of("..", "lib", "maven", "sahkar-parent.pom"))).isEmpty();
     }
 }

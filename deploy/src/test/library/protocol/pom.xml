@@ -10,6 +10,10 @@
 
     <build>
         <sourceDirectory>.</sourceDirectory>
+        <defaultGoal>
+            org.apache.maven.plugins:maven-compiler-plugin:3.16.0:compile
+            org.apache.maven.plugins:maven-dependency-plugin:3.7.0:copy-dependencies
+        </defaultGoal>
     </build>
 
     <repositories>
@@ -26,6 +30,11 @@
         <dependency>
             <groupId>coop.sahkar</groupId>
             <artifactId>sahkar-client</artifactId>
+            <version>${pool.version}</version>
+        </dependency>
+        <dependency>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-proto</artifactId>
             <version>${pool.version}</version>
         </dependency>
     </dependencies>
