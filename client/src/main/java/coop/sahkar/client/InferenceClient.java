@@ -85,7 +85,8 @@ public final class InferenceClient implements AutoCloseable {
      * Sends a request whose answer must match a record's schema, and returns that record.
      *
      * @throws InferenceException if the request fails, or the answer is cut off
-     * @throws IllegalArgumentException if the type is not a JSON object
+     * @throws IllegalArgumentException if the type is not a JSON object, or has a component that is
+     *     not supported
      */
     public <T> T complete(InferenceRequest request, Class<T> type) {
         Completion completion = complete(request.with(AnswerFormat.JsonSchema.of(type)));

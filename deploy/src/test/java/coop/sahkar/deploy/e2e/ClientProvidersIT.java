@@ -28,8 +28,13 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.time.LocalDateTime;
+import java.time.YearMonth;
+import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -66,6 +71,24 @@ class ClientProvidersIT extends WithPool {
                             pool().client()
                                     .complete(Questions.continued(pool().model(), 12))
                                     .text());
+        }
+    }
+
+    sealed interface Booking {}
+
+    record Visit(LocalDateTime start, Duration length, OptionalInt guests) implements Booking {}
+
+    record Lease(YearMonth month, char block, ZoneId zone) implements Booking {}
+
+    @Test
+    void aModelsOutputBecomesASealedRecord() {
+        for (int seed = 1; seed <= 4; seed++) {
+            GenerationOptions options =
+                    GenerationOptions.builder().maxTokens(200).temperature(2).seed(seed).build();
+            InferenceRequest request =
+                    InferenceRequest.ask(pool().model(), "Book a room.").with(options);
+            assertThat(pool().client().complete(request, Booking.class))
+                    .hasNoNullFieldsOrProperties();
         }
     }
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.client.AnswerFormat;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ToolCall;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
 import coop.sahkar.proto.Grammar;
 import coop.sahkar.testing.SeededTest;
@@ -91,7 +92,7 @@ class RecordSchemaTest {
             return Optional.empty();
         } catch (InferenceException e) {
             return Optional.of(e.getCause() + " in " + text);
-        } catch (IllegalArgumentException refused) {
+        } catch (IllegalArgumentException | InvalidRequestException refused) {
             return Optional.of(refused.toString());
         }
     }
