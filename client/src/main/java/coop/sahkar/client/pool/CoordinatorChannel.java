@@ -13,9 +13,8 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.stub.MetadataUtils;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
 
 /** A lazily connected gRPC channel to one coordinator. Thread-safe. */
@@ -99,14 +98,12 @@ final class CoordinatorChannel {
             return;
         }
         if (state == ConnectivityState.CONNECTING) {
-            AtomicBoolean pending = new AtomicBoolean(true);
-            watched.notifyWhenStateChanged(state, () -> pending.set(false));
-            CompletableFuture.delayedExecutor(millis, TimeUnit.MILLISECONDS, Runnable::run)
-                    .execute(() -> {
-                        if (pending.get()) {
-                            watched.shutdownNow();
-                        }
-                    });
+            // Real time, like the socket's own connect timeout.
+            Future<?> timeout =
+                    Time.system()
+                            .timer()
+                            .schedule(watched::shutdownNow, millis, TimeUnit.MILLISECONDS);
+            watched.notifyWhenStateChanged(state, () -> timeout.cancel(false));
         }
         watched.notifyWhenStateChanged(state, () -> limitConnecting(watched, millis));
     }

@@ -193,12 +193,13 @@ class ArchitectureTest {
 
     /**
      * Public entry points with a default clock, and code that measures this machine or waits for
-     * Ratis.
+     * Ratis or a socket.
      */
     private static final List<String> MAY_CHOOSE_THE_SYSTEM_CLOCK =
             List.of(
                     "coop.sahkar.client.InferenceClient",
                     "coop.sahkar.client.http.ServiceBuilder",
+                    "coop.sahkar.client.pool.CoordinatorChannel",
                     "coop.sahkar.client.pool.PoolProvider",
                     "coop.sahkar.coordinator.raft.RatisLog",
                     "coop.sahkar.proto.PoolClock",
