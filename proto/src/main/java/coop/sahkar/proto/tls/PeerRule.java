@@ -2,7 +2,6 @@ package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
 import java.util.Arrays;
-import java.util.EnumSet;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -29,9 +28,8 @@ public record PeerRule(Set<Role> roles, String id) {
 
     /** Any node with one of these roles. */
     public static PeerRule any(Role... roles) {
-        Set<Role> all = EnumSet.noneOf(Role.class);
-        all.addAll(Arrays.asList(roles));
-        return new PeerRule(all, "");
+        // An EnumSet would reflect on Role, which needs protobuf; applications may have none.
+        return new PeerRule(Set.copyOf(Arrays.asList(roles)), "");
     }
 
     /** Only the worker with this id. */
