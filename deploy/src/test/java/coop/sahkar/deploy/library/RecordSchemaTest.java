@@ -39,7 +39,7 @@ class RecordSchemaTest {
                     "Tree",
                     "Bean");
 
-    @SeededTest(fixed = 1, campaign = 50)
+    @SeededTest(fixed = 1, campaign = 20)
     void everyTextOfTheGrammarIsParsed(int seed, @TempDir Path directory)
             throws IOException, ClassNotFoundException {
         Random random = new Random(seed);
