@@ -89,7 +89,8 @@ final class BackendVerdicts {
                 files.map(BackendVerdicts::stamp).collect(Collectors.joining(" ")));
     }
 
-    private static String stamp(File file) {
+    /** A text that changes when the file is replaced. */
+    static String stamp(File file) {
         return file.length() + "@" + file.lastModified();
     }
 

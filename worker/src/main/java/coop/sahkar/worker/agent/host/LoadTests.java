@@ -28,8 +28,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Runs the {@link LoadTest} of an {@linkplain UntestedArchitectures untested architecture} in a
- * child process, before the worker's own process opens the file. Results are remembered until the
- * worker restarts, so a shard's retries start no further process. Thread-safe.
+ * child process, before the worker's own process opens the file. A pass is stored, and a failure is
+ * remembered until the worker restarts, so a shard's retries start no further process. Thread-safe.
  */
 public final class LoadTests {
     private static final Logger LOG = LoggerFactory.getLogger(LoadTests.class);
@@ -40,7 +40,7 @@ public final class LoadTests {
      */
     private static final long MIN_BYTES_PER_SECOND = 10_000_000;
 
-    private static final int MAX_RESULTS = 64;
+    private static final int MAX_FAILURES = 64;
 
     /** The child prints this line once it has loaded the library, and then one of the others. */
     private static final String STARTED = "load test started";
@@ -56,13 +56,15 @@ public final class LoadTests {
     /** Tests run one at a time, since their memory is not counted. */
     private final ReentrantLock running = new ReentrantLock();
 
-    /** By model id. Guarded by this. */
-    private final SequencedMap<String, Result> results = new LinkedHashMap<>();
+    /** Guarded by {@link #running}. */
+    private final LoadTestPasses passes;
+
+    /** The reasons, by model id. Guarded by this. */
+    private final SequencedMap<String, String> failures = new LinkedHashMap<>();
 
     private sealed interface Result {}
 
-    /** The sizes hold for a KV cache of up to {@code kvCells} positions. */
-    private record Passed(LoadTest.Sizes sizes, int kvCells) implements Result {}
+    private record Passed(LoadTest.Sizes sizes) implements Result {}
 
     private record Failed(String reason) implements Result {}
 
@@ -70,12 +72,13 @@ public final class LoadTests {
      * Creates the tester of one llama.cpp library.
      *
      * @param known the architectures that the library knows
-     * @param data the worker's data folder, which gets the output of the last test
+     * @param data the worker's data folder, which gets the passes and the last test's output
      */
     LoadTests(Collection<String> known, Path libraryFolder, Path data, int threads) {
         this.architectures = known.stream().filter(UntestedArchitectures::contains).toList();
         this.libraryFolder = libraryFolder;
         this.log = data.resolve("load-test.log");
+        this.passes = new LoadTestPasses(data.resolve("load-test-passes"), libraryFolder);
         this.threads = threads;
     }
 
@@ -95,9 +98,7 @@ public final class LoadTests {
 
     /** Why a model has failed its test; empty if it has not, or might pass another. */
     synchronized Optional<String> failure(String modelId) {
-        return results.get(modelId) instanceof Failed(String reason)
-                ? Optional.of(reason)
-                : Optional.empty();
+        return Optional.ofNullable(failures.get(modelId));
     }
 
     /** Fails for a model that is not worth downloading, because it cannot pass. */
@@ -108,7 +109,11 @@ public final class LoadTests {
                     "this worker's llama.cpp does not know the architecture %s; run 'sahkar llama' there, and restart it"
                             .formatted(architecture));
         }
-        Optional<String> failure = failure(manifest.id());
+        throwIfFailed(manifest.id());
+    }
+
+    private void throwIfFailed(String modelId) throws StoreException {
+        Optional<String> failure = failure(modelId);
         if (failure.isPresent()) {
             throw new StoreException(failure.get());
         }
@@ -129,13 +134,20 @@ public final class LoadTests {
         }
         running.lockInterruptibly();
         try {
-            Optional<Result> known = remembered(manifest.id(), kvCells);
-            Result result =
-                    known.isPresent() ? known.get() : run(manifest, file, kvCells, cancellation);
-            remember(manifest.id(), result);
-            return switch (result) {
-                case Passed passed -> Optional.of(passed.sizes());
-                case Failed(String reason) -> throw new StoreException(reason);
+            throwIfFailed(manifest.id());
+            Optional<LoadTest.Sizes> known = passes.find(manifest.id(), kvCells);
+            if (known.isPresent()) {
+                return known;
+            }
+            return switch (run(manifest, file, kvCells, cancellation)) {
+                case Passed(LoadTest.Sizes sizes) -> {
+                    passes.add(manifest.id(), kvCells, sizes);
+                    yield Optional.of(sizes);
+                }
+                case Failed(String reason) -> {
+                    rememberFailure(manifest.id(), reason);
+                    throw new StoreException(reason);
+                }
             };
         } catch (IOException e) {
             throw new StoreException("the load test cannot be started: " + e, e);
@@ -144,15 +156,10 @@ public final class LoadTests {
         }
     }
 
-    private synchronized Optional<Result> remembered(String modelId, int kvCells) {
-        return Optional.ofNullable(results.get(modelId))
-                .filter(result -> !(result instanceof Passed passed && passed.kvCells() < kvCells));
-    }
-
-    private synchronized void remember(String modelId, Result result) {
-        results.putLast(modelId, result);
-        if (results.size() > MAX_RESULTS) {
-            results.pollFirstEntry();
+    private synchronized void rememberFailure(String modelId, String reason) {
+        failures.putLast(modelId, reason);
+        if (failures.size() > MAX_FAILURES) {
+            failures.pollFirstEntry();
         }
     }
 
@@ -175,18 +182,17 @@ public final class LoadTests {
         if (exit.isEmpty()) {
             return failed("it did not finish within %d minutes".formatted(timeout.toMinutes()));
         }
-        return interpret(exit.get(), kvCells);
+        return interpret(exit.get());
     }
 
-    private static Result interpret(ChildJvm.Exit exit, int kvCells) throws StoreException {
+    private static Result interpret(ChildJvm.Exit exit) throws StoreException {
         Matcher sizes = PASSED.matcher(exit.output());
         if (sizes.find()) {
             return new Passed(
                     new LoadTest.Sizes(
                             Long.parseLong(sizes.group(1)),
                             Long.parseLong(sizes.group(2)),
-                            Integer.parseInt(sizes.group(3))),
-                    kvCells);
+                            Integer.parseInt(sizes.group(3))));
         }
         if (exit.wasKilled()
                 || !exit.output().contains(STARTED)
