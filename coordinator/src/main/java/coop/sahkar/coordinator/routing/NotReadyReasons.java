@@ -10,6 +10,7 @@ import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -19,6 +20,8 @@ import java.util.stream.Stream;
 /** Explains why some layers of a model are not served, by naming the workers it waits for. Pure. */
 final class NotReadyReasons {
     private static final int MAX_REASONS = 3;
+
+    private record Failure(Span span, String message) {}
 
     private NotReadyReasons() {}
 
@@ -54,19 +57,48 @@ final class NotReadyReasons {
                                 MarkedText.worker(assigned.getKey()), Coverage.describe(awaited)));
             }
         }
-        for (WorkerPresence worker : holders) {
-            for (ShardStatus shard :
-                    Stream.concat(worker.shards().stream(), worker.prefetches().stream())
-                            .toList()) {
-                if (shard.modelId().equals(model.id()) && !shard.serving()) {
-                    reasons.add(describeShard(worker.workerId(), shard));
-                }
-            }
-        }
+        reasons.addAll(describeShards(model, holders));
         if (reasons.isEmpty()) {
             return MarkedText.of(unassigned(state, model));
         }
         return MarkedText.join(" ", reasons.subList(0, Math.min(MAX_REASONS, reasons.size())));
+    }
+
+    /** Describes the shards that are not serving. Failures come first, and each only once. */
+    private static List<MarkedText> describeShards(
+            ModelRecord model, Collection<WorkerPresence> holders) {
+        Map<Failure, List<String>> failed = new LinkedHashMap<>();
+        List<MarkedText> pending = new ArrayList<>();
+        for (WorkerPresence worker : holders) {
+            Stream.concat(worker.shards().stream(), worker.prefetches().stream())
+                    .filter(shard -> shard.modelId().equals(model.id()) && !shard.serving())
+                    .forEach(shard -> {
+                        if (shard.phase() == ShardStatus.Phase.FAILED) {
+                            failed.computeIfAbsent(
+                                            new Failure(shard.span(), shard.failure()),
+                                            _ -> new ArrayList<>())
+                                    .add(worker.workerId());
+                        } else {
+                            pending.add(describeShard(worker.workerId(), shard));
+                        }
+                    });
+        }
+        return Stream.concat(
+                        failed.entrySet().stream()
+                                .map(entry -> describeFailure(entry.getKey(), entry.getValue())),
+                        pending.stream())
+                .toList();
+    }
+
+    private static MarkedText describeFailure(Failure failure, List<String> workerIds) {
+        String first = workerIds.getFirst();
+        int others = workerIds.size() - 1;
+        return MarkedText.format(
+                "Worker %s%s failed with %s%s",
+                MarkedText.worker(first),
+                others == 0 ? "" : " and " + others + " more",
+                Coverage.describe(List.of(failure.span())),
+                MarkedText.from(first, ": " + failure.message(), "."));
     }
 
     private static String unassigned(PoolState state, ModelRecord model) {
@@ -124,11 +156,7 @@ final class NotReadyReasons {
                             "Worker %s is fetching %s (%s %).", worker, layers, percent(shard));
             case LOADING -> MarkedText.format("Worker %s is loading %s.", worker, layers);
             case DRAINING -> MarkedText.format("Worker %s is draining %s.", worker, layers);
-            case FAILED ->
-                    MarkedText.format(
-                            "Worker %s failed with %s%s",
-                            worker, layers, MarkedText.from(workerId, ": " + shard.failure(), "."));
-            case SERVING -> MarkedText.EMPTY;
+            case FAILED, SERVING -> MarkedText.EMPTY;
         };
     }
 

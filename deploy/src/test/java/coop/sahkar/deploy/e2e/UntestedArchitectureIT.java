@@ -70,6 +70,7 @@ class UntestedArchitectureIT extends WithPool {
                 .contains(name + " has an untested architecture")
                 .containsPattern("load test, which measured [0-9.]+ .?i?B of memory")
                 .contains("Its context is %d tokens".formatted(UntestedModel.CONTEXT));
+        assertThat(workerData().resolve("load-test-passes")).content().contains(name + "@");
         assertThat(pool().run("models")).contains(name + ": Its architecture is untested");
         try (WholeModel whole = new WholeModel(file, pool().scratch())) {
             LetterChat chat = new LetterChat(pool(), key, whole, TOLERANCE);
@@ -142,7 +143,7 @@ class UntestedArchitectureIT extends WithPool {
                         "failed its load test", "sahkar llama", "llama.cpp crashed", "GGML_ASSERT");
 
         await().untilAsserted(() -> assertRefused("aborting", "failed its load test"));
-        Path data = pool().scratch().resolve("worker-1").resolve("worker");
+        Path data = workerData();
         Files.delete(data.resolve("load-test.log"));
         pool().time().pause();
         pool().skip(Duration.ofSeconds(30)); // the worker retries meanwhile
@@ -153,8 +154,21 @@ class UntestedArchitectureIT extends WithPool {
         assertOtherModelServes();
     }
 
+    @Test
+    void aFileThatLlamaCppRejectsGetsOneRemedy() throws Exception {
+        Path file = UntestedModel.recurrent("mamba").key("ssm.state_size", 3).write(file("wrong"));
+
+        assertThat(pool().fails("publish", file.toString()))
+                .contains("needs another file or a newer llama.cpp", "llama.cpp cannot load")
+                .doesNotContain("download the file again");
+    }
+
     private Path file(String name) {
         return pool().scratch().resolve(name + ".gguf");
+    }
+
+    private Path workerData() {
+        return pool().scratch().resolve("worker-1").resolve("worker");
     }
 
     private WorkerStatus worker() {

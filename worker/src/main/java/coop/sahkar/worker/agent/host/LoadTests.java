@@ -48,6 +48,9 @@ public final class LoadTests {
     private static final Pattern PASSED = Pattern.compile("load test passed: (\\d+) (\\d+) (\\d+)");
     private static final Pattern FAILED = Pattern.compile("load test failed: (.*)");
 
+    /** The remedy with which a {@link StageException}'s message ends. */
+    private static final Pattern REMEDY = Pattern.compile("; [^;()]*$");
+
     private final List<String> architectures;
     private final Path libraryFolder;
     private final Path log;
@@ -203,7 +206,7 @@ public final class LoadTests {
         Matcher reason = FAILED.matcher(exit.output());
         return failed(
                 reason.find()
-                        ? reason.group(1)
+                        ? REMEDY.matcher(reason.group(1)).replaceFirst("")
                         : "llama.cpp crashed (%s)".formatted(exit.causeAfter(STARTED)));
     }
 
