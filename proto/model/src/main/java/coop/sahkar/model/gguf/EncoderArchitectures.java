@@ -12,7 +12,7 @@ public final class EncoderArchitectures {
     /** The longest input: a text is computed in one batch, whose buffers grow with its square. */
     public static final int MAX_TOKENS = 8192;
 
-    private static final Set<String> ALL = Set.of("bert", "nomic-bert", "gemma-embedding");
+    static final Set<String> ALL = Set.of("bert", "nomic-bert", "gemma-embedding");
 
     /** Attention masks: floats per pair of rows, with sliding windows and their F16 copies. */
     private static final int MASK_FLOATS = 3;

@@ -9,7 +9,7 @@ import java.util.Set;
  * input, so they need no load test.
  */
 final class UnsplittableArchitectures {
-    private static final Set<String> ALL =
+    static final Set<String> ALL =
             Set.of(
                     "afmoe",
                     "apertus",
@@ -60,10 +60,6 @@ final class UnsplittableArchitectures {
 
     /** True for those of the list, and for all {@link UntestedArchitectures}. */
     static boolean contains(String architecture) {
-        return isListed(architecture) || UntestedArchitectures.contains(architecture);
-    }
-
-    static boolean isListed(String architecture) {
-        return ALL.contains(architecture);
+        return ALL.contains(architecture) || UntestedArchitectures.contains(architecture);
     }
 }

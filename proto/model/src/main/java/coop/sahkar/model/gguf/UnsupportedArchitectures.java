@@ -72,6 +72,10 @@ public final class UnsupportedArchitectures {
         architectures.forEach(id -> REASONS.put(id, reason + "; use " + alternative));
     }
 
+    static Set<String> ids() {
+        return Set.copyOf(REASONS.keySet());
+    }
+
     /** Explains why an architecture is refused, and what to use instead; empty if it is not. */
     public static Optional<String> explain(String architecture) {
         return Optional.ofNullable(REASONS.get(architecture))

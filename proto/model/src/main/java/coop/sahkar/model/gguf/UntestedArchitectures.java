@@ -1,6 +1,9 @@
 package coop.sahkar.model.gguf;
 
 import java.util.Arrays;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The architectures that none of our tables names. Such a model runs whole on a worker whose
@@ -8,13 +11,19 @@ import java.util.Arrays;
  * judge.
  */
 public final class UntestedArchitectures {
+    private static final Set<String> NAMED =
+            Stream.of(
+                            Arrays.stream(Architecture.values()).map(Architecture::id),
+                            UnsplittableArchitectures.ALL.stream(),
+                            EncoderArchitectures.ALL.stream(),
+                            UnsupportedArchitectures.ids().stream())
+                    .flatMap(ids -> ids)
+                    .collect(Collectors.toUnmodifiableSet());
+
     private UntestedArchitectures() {}
 
     /** True if this value of {@code general.architecture} is neither tested nor refused. */
     public static boolean contains(String architecture) {
-        return Arrays.stream(Architecture.values()).noneMatch(one -> one.id().equals(architecture))
-                && !UnsplittableArchitectures.isListed(architecture)
-                && !EncoderArchitectures.contains(architecture)
-                && UnsupportedArchitectures.explain(architecture).isEmpty();
+        return !NAMED.contains(architecture);
     }
 }

@@ -78,7 +78,7 @@ class ArchitectureTableTest {
                         .results()
                         .map(id -> id.group(1))
                         .toList();
-        assertThat(documented).isNotEmpty().allMatch(UnsplittableArchitectures::isListed);
+        assertThat(documented).isNotEmpty().allMatch(UnsplittableArchitectures.ALL::contains);
     }
 
     @Test
