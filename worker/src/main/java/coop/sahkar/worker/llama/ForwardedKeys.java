@@ -2,6 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 
+import coop.sahkar.model.gguf.ForwardedKv;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.Optional;
@@ -13,12 +14,6 @@ import org.jspecify.annotations.Nullable;
  * computes it, and later shards pass it on unchanged.
  */
 final class ForwardedKeys {
-    /** The shard metadata key with the floats per key. */
-    static final String LENGTH_KEY = "sahkar.forwarded_kv.length";
-
-    private static final String SOURCE_KEY = "sahkar.forwarded_kv.source";
-    private static final String RECEIVER_KEY = "sahkar.forwarded_kv.receiver";
-
     private final ContextBindings calls;
     private final long stateBytes;
     private final long keyBytes;
@@ -36,10 +31,10 @@ final class ForwardedKeys {
         calls = model.library().contexts();
         stateBytes = (long) model.width() * Float.BYTES;
         keyBytes = (long) model.forwardedKeyLength() * Float.BYTES;
-        Optional<String> source = model.metadata(SOURCE_KEY);
+        Optional<String> source = model.metadata(ForwardedKv.SOURCE_KEY);
         isSource = source.isPresent();
         tensor =
-                source.or(() -> model.metadata(RECEIVER_KEY))
+                source.or(() -> model.metadata(ForwardedKv.RECEIVER_KEY))
                         .map(layer -> new TensorName("Kcur-" + layer))
                         .orElse(null);
         inputs = arena.allocate(JAVA_FLOAT, (long) maxRows * model.width());

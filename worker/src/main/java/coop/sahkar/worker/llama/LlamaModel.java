@@ -3,6 +3,7 @@ package coop.sahkar.worker.llama;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.model.gguf.Architecture;
+import coop.sahkar.model.gguf.ForwardedKv;
 import coop.sahkar.model.gguf.UntestedArchitectures;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -230,7 +231,7 @@ public final class LlamaModel implements AutoCloseable {
 
     /** The floats after those vectors; see {@link ForwardedKeys}. */
     int forwardedKeyLength() {
-        return metadata(ForwardedKeys.LENGTH_KEY).map(Integer::parseInt).orElse(0);
+        return metadata(ForwardedKv.LENGTH_KEY).map(Integer::parseInt).orElse(0);
     }
 
     /** The residual streams between two layers. */

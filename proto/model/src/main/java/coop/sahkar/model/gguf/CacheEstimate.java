@@ -83,16 +83,8 @@ final class CacheEstimate {
 
     /** One layer's value of a key that holds one value for all layers, or one per layer. */
     private long value(String key, int layer, long fallback) {
-        long length = metadata.arrayLength(prefix + key);
-        List<Long> values =
-                length > layer && length <= Limits.MAX_BLOCKS
-                        ? metadata.integers(prefix + key, (int) length).orElse(List.of())
-                        : List.of();
-        return Math.clamp(
-                values.isEmpty()
-                        ? metadata.integer(prefix + key).orElse(fallback)
-                        : values.get(layer),
-                0,
-                MAX_VALUE);
+        List<Long> values = metadata.integers(prefix + key);
+        int index = values.size() == 1 ? 0 : layer;
+        return Math.clamp(index < values.size() ? values.get(index) : fallback, 0, MAX_VALUE);
     }
 }

@@ -17,15 +17,15 @@ import java.util.stream.IntStream;
  * @param source the layer that computes the keys
  * @param readers the later layers that attend to them
  */
-record ForwardedKv(int source, List<Integer> readers) {
+public record ForwardedKv(int source, List<Integer> readers) {
     /** Shard metadata: the floats that follow the hidden state in a row between two stages. */
-    static final String LENGTH_KEY = "sahkar.forwarded_kv.length";
+    public static final String LENGTH_KEY = "sahkar.forwarded_kv.length";
 
     /** Shard metadata: the shard's layer whose keys are sent on. */
-    static final String SOURCE_KEY = "sahkar.forwarded_kv.source";
+    public static final String SOURCE_KEY = "sahkar.forwarded_kv.source";
 
     /** Shard metadata: the shard's layer whose keys are overwritten with the incoming ones. */
-    static final String RECEIVER_KEY = "sahkar.forwarded_kv.receiver";
+    public static final String RECEIVER_KEY = "sahkar.forwarded_kv.receiver";
 
     /** The tensors that llama.cpp requires of a layer with its own cache. */
     private static final List<String> KEY_TENSORS =

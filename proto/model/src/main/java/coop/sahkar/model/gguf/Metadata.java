@@ -1,5 +1,6 @@
 package coop.sahkar.model.gguf;
 
+import coop.sahkar.proto.Limits;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -136,6 +137,17 @@ public final class Metadata {
                         array.items().stream()
                                 .map(item -> ((MetadataValue.IntValue) item).value())
                                 .toList());
+    }
+
+    /**
+     * The integers of a key that has one value, or a short array such as one per layer; none for
+     * anything else.
+     */
+    List<Long> integers(String key) {
+        long length = arrayLength(key);
+        return length > 0 && length <= Limits.MAX_BLOCKS
+                ? integers(key, (int) length).orElse(List.of())
+                : integer(key).stream().boxed().toList();
     }
 
     /** The strings in the array under {@code key}; none if it is not an array of strings. */

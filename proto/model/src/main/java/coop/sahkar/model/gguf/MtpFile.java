@@ -147,17 +147,10 @@ public record MtpFile(
 
     /** Compares the integers that both have; llama.cpp derives all shapes from those. */
     private static boolean differs(Metadata model, Metadata file, String key) {
-        List<Long> expected = integers(model, key);
-        List<Long> actual = integers(file, key);
+        List<Long> expected = model.integers(key);
+        List<Long> actual = file.integers(key);
         int common = Math.min(expected.size(), actual.size());
         return !expected.subList(0, common).equals(actual.subList(0, common));
-    }
-
-    private static List<Long> integers(Metadata metadata, String key) {
-        long length = metadata.arrayLength(key);
-        return length > 0 && length <= Limits.MAX_BLOCKS
-                ? metadata.integers(key, (int) length).orElse(List.of())
-                : metadata.integer(key).stream().boxed().toList();
     }
 
     private static String id(GgufModel file) {
@@ -240,7 +233,7 @@ public record MtpFile(
         }
         MtpFile file =
                 new MtpFile(
-                        integers(metadata, PART_BYTES_KEY),
+                        metadata.integers(PART_BYTES_KEY),
                         metadata.text(PATH_KEY).orElse(""),
                         metadata.texts(TENSORS_KEY).stream()
                                 .flatMap(text -> parse(text).stream())
