@@ -184,7 +184,6 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.routesService = new RoutesService(tickets, repairs, repairLog);
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
-        this.statusView = createStatusView(latencies);
         this.members = createMembership(unixMillis, random);
         this.workerControl =
                 new WorkerControlService(
@@ -199,7 +198,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                         identity.transport(),
                         model -> placement.shortfall(model).isEmpty(),
                         time);
-        statusView.setLoadTests(workerControl.loadTests());
+        this.statusView = createStatusView(latencies);
         this.adoptedModels = new AdoptedModels(log, time);
         this.models = createModelsService(unixMillis);
         this.withdrawals =
@@ -285,6 +284,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 repairLog,
                 audits.counts(),
                 modelFaults,
+                workerControl.loadTests(),
                 routes.outcome(),
                 placement::target,
                 placement::moves,

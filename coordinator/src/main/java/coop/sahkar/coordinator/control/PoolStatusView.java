@@ -81,7 +81,7 @@ public final class PoolStatusView {
     private final LongSupplier unixMillis;
     private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
-    private volatile LoadTestResults loadTests = new LoadTestResults();
+    private final LoadTestResults loadTests;
     private final ContextLimits sessionCapacity = new ContextLimits();
     private final ToLongFunction<String> relayedBytes;
     private volatile IntSupplier running = () -> 0;
@@ -105,6 +105,7 @@ public final class PoolStatusView {
             RepairLog repairs,
             AuditCounts audits,
             ModelFaults modelFaults,
+            LoadTestResults loadTests,
             PlanOutcome plan,
             Supplier<Target> target,
             Supplier<Map<String, Move>> moves,
@@ -118,6 +119,7 @@ public final class PoolStatusView {
         this.repairs = repairs;
         this.audits = audits;
         this.modelFaults = modelFaults;
+        this.loadTests = loadTests;
         this.plan = plan;
         this.target = target;
         this.moves = moves;
@@ -137,11 +139,6 @@ public final class PoolStatusView {
     /** Sets the source of the state of this coordinator's copy of a model, by id. */
     public void setCopies(Function<String, Optional<ModelCopy>> source) {
         copies = source;
-    }
-
-    /** Sets the source of the workers' load tests. */
-    public void setLoadTests(LoadTestResults source) {
-        loadTests = source;
     }
 
     /** Marks the pool as a home pool, whose own PC has this worker. */

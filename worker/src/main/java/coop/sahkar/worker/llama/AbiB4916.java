@@ -133,9 +133,8 @@ final class AbiB4916 extends LlamaAbi {
     @Override
     void setContextParams(Struct params, ContextConfig config) {
         // Only recurrent models, which need a newer release, are limited to n_seq_max sequences.
-        // For other
-        // models it is the number of logit rows cleared before each batch, which costs half a
-        // millisecond per token at the tail of a small model.
+        // For other models it is the number of logit rows cleared before each batch, which costs
+        // half a millisecond per token at the tail of a small model.
         params.set("n_seq_max", 1);
     }
 
