@@ -8,6 +8,14 @@ import java.nio.file.Path;
 final class ConfiguredPath {
     private ConfiguredPath() {}
 
+    /** Returns the distribution of an earlier release, or skips the test. */
+    static Path releasedOrSkip(String untested) {
+        return orSkip(
+                "sahkar.test.released",
+                "the distribution that deploy/src/test/released/build.sh makes",
+                untested);
+    }
+
     /**
      * Returns the path in a system property, or in the environment variable of the same name with
      * underscores. Skips the test if neither is set.

@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.base.Release;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.support.MachineName;
 import coop.sahkar.deploy.e2e.Homes.Nat;
@@ -237,8 +239,72 @@ class InstallerIT {
         }
     }
 
+    /** The coordinator is upgraded first; {@link RollingUpgradeIT} sends requests during that. */
+    @Test
+    void donorsUpgradeFromAReleasedVersionAndNoRequestFails() throws Exception {
+        Path released = ConfiguredPath.releasedOrSkip("'sahkar upgrade' in a serving pool");
+        founderLauncher = released.resolve("bin/sahkar");
+        String line = startPool(Pool.LOOPBACK);
+        Map<String, Shell> workers = new TreeMap<>();
+        for (String donor : List.of("asha", "bela")) {
+            String install = line.replace("{token}", joinToken());
+            start(donor, install + " --no-start --memory 1G --threads 1").finish(0);
+            workers.put(donor, startWorker(donor));
+        }
+        String model = Distribution.bundledModel().toString();
+        start("founder", "\"$0\" publish \"$1\" -c " + address, founderLauncher.toString(), model)
+                .finish(0);
+        stopCoordinator();
+        founderLauncher = Distribution.launcher();
+        restartCoordinator();
+
+        Path ca = scratch.resolve("founder/.local/share/sahkar/coordinator/tls/ca.pem");
+        try (InferenceClient client =
+                InferenceClient.builder().addresses(List.of(address)).authority(ca).build()) {
+            await().ignoreExceptions().until(() -> client.models().getFirst().ready());
+            InferenceRequest request = Questions.steady(client.models().getFirst().id());
+            try (AvailabilityMonitor timeline = new AvailabilityMonitor(client, request)) {
+                var _ = timeline.awaitNextCompletion();
+                for (Map.Entry<String, Shell> worker : workers.entrySet()) {
+                    timeline.recordEvent(worker.getKey() + " upgrades");
+                    upgradeDonor(worker.getKey(), worker.getValue());
+                    var _ = timeline.awaitNextCompletion();
+                }
+                System.out.println(timeline.report());
+                assertThat(timeline.failed()).as("failed requests").isZero();
+                assertThat(timeline.texts()).as("completions").hasSize(1);
+            }
+        }
+        assertThat(asFounder("status --json -c " + address))
+                .contains(Release.of(Distribution.folder()).name())
+                .doesNotContain(Release.of(released).name());
+    }
+
+    /** Upgrades a donor's copy, and restarts its worker as a service manager would. */
+    private void upgradeDonor(String donor, Shell worker) throws Exception {
+        assertThat(start(donor, "sahkar upgrade").finish(0))
+                .contains("Upgraded to Sahkar " + Release.of(Distribution.folder()).version());
+        worker.process().destroy();
+        assertThat(worker.process().onExit()).succeedsWithin(TestDefaults.HANG);
+        Shell _ = startWorker(donor);
+    }
+
+    /** Starts a worker that hands its layers over when it stops, and waits until it has joined. */
+    private Shell startWorker(String donor) throws IOException {
+        Shell worker = start(donor, "unset SAHKAR_DRAIN_TIMEOUT; exec sahkar worker");
+        awaitOutput(worker, "lends");
+        return worker;
+    }
+
     /** Restarts the coordinator as another release, with this launcher for its donors. */
     private void upgradePool(String release, String launcher) throws Exception {
+        stopCoordinator();
+        Files.writeString(scratch.resolve("pool").resolve(Release.FILE), release);
+        Files.writeString(founderLauncher, launcher);
+        restartCoordinator();
+    }
+
+    private void stopCoordinator() throws InterruptedException {
         Process running =
                 processes.stream()
                         .filter(process ->
@@ -250,8 +316,9 @@ class InstallerIT {
                         .orElseThrow();
         running.destroy();
         running.waitFor();
-        Files.writeString(scratch.resolve("pool").resolve(Release.FILE), release);
-        Files.writeString(founderLauncher, launcher);
+    }
+
+    private void restartCoordinator() throws Exception {
         String _ = awaitPool(start("founder", "exec '%s' coordinator".formatted(founderLauncher)));
     }
 

@@ -146,14 +146,9 @@ class RollingUpgradeIT {
     void aPoolKeepsServingDuringARollingUpgrade() throws Exception {
         Distribution current = new Distribution(scratch).withDefaultTimeouts();
         Distribution released =
-                current.of(
-                        ConfiguredPath.orSkip(
-                                "sahkar.test.released",
-                                "the distribution that deploy/src/test/released/build.sh makes",
-                                "the rolling upgrade of a serving pool"));
+                current.of(ConfiguredPath.releasedOrSkip("the rolling upgrade of a serving pool"));
         startPool(released);
         int level = machines.getFirst().group().getLevel();
-        // The latest release is at the current level; an upgrade from the one before raises it.
         assertThat(level).isLessThanOrEqualTo(FeatureLevel.SUPPORTED);
         try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
             String model = publish(client);
