@@ -9,6 +9,9 @@ import java.util.stream.IntStream;
 
 /** Converts a numeric date and time pattern into a regular expression for its valid values. */
 final class DatePattern {
+    /** The field for an offset such as {@code +05:30}. */
+    static final String ISO_OFFSET = "X".repeat(3);
+
     /** A quoted text, a run of one letter, or any other character. */
     private static final Pattern TOKEN = Pattern.compile("'[^']+'|([A-Za-z])\\1*|.");
 
@@ -45,7 +48,7 @@ final class DatePattern {
                     "(Z|[+-](0[1-9]|1[0-4]))",
                     "XX",
                     "(Z|[+-](0[0-9]|1[0-4])" + SIXTY + ")",
-                    "XXX",
+                    ISO_OFFSET,
                     "(Z|[+-](0[0-9]|1[0-4]):" + SIXTY + ")",
                     "Z",
                     "[+-](0[0-9]|1[0-4])" + SIXTY);
@@ -87,8 +90,8 @@ final class DatePattern {
                 String field = TIME_FIELDS.get(token);
                 if (field == null && token.matches("[A-Za-z\\[\\]]+")) {
                     throw new IllegalArgumentException(
-                            "@JsonFormat has the unsupported field %s; use yyyy, MM, dd, HH, mm, ss, SSS and XXX"
-                                    .formatted(token));
+                            "@JsonFormat has the unsupported field %s; use yyyy, MM, dd, HH, mm, ss, SSS and %s"
+                                    .formatted(token, ISO_OFFSET));
                 }
                 yield field == null ? quote(token.replace("'", "")) : field;
             }

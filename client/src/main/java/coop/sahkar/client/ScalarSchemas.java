@@ -93,7 +93,7 @@ final class ScalarSchemas {
                 TimeZone.class);
 
         String time = DatePattern.regex("HH:mm") + "(:[0-5][0-9]" + FRACTION + ")?";
-        String offset = DatePattern.regex("XXX");
+        String offset = DatePattern.regex(DatePattern.ISO_OFFSET);
         String dateTime = DatePattern.regex("uuuu-MM-dd'T'") + time;
         add(ofType("string").put("format", "date"), LocalDate.class);
         add(ofType("string").put("format", "date-time"), Instant.class, Date.class, Calendar.class);

@@ -66,8 +66,25 @@ class DocumentationTest {
     private static final Pattern OTHER_PROGRAM =
             Pattern.compile("(curl|docker|promtool|cp|claude|lm_eval|\\.ci/\\w+) .*");
 
-    /** JDK types that the documentation mentions. */
-    private static final Set<String> JDK = Set.of("Flow");
+    /** Types of the JDK and Jackson that the documentation mentions. */
+    private static final Set<String> FOREIGN_TYPES =
+            Set.of(
+                    "BigDecimal",
+                    "BigInteger",
+                    "Calendar",
+                    "Currency",
+                    "Date",
+                    "Flow",
+                    "IllegalArgumentException",
+                    "JsonNode",
+                    "Locale",
+                    "Object",
+                    "Optional",
+                    "OptionalDouble",
+                    "OptionalInt",
+                    "OptionalLong",
+                    "Path",
+                    "String");
 
     private static final String GENERATED = "<!-- written by DocumentationTest -->\n";
 
@@ -227,7 +244,8 @@ class DocumentationTest {
                 path -> routes.stream().anyMatch(route -> under(route, path)),
                 code -> !code.matches("/(data|etc|srv|usr|v3).*"));
         Set<String> types = product.types();
-        assertAllKnown(TYPE, name -> types.contains(name) || JDK.contains(name), _ -> true);
+        assertAllKnown(
+                TYPE, name -> types.contains(name) || FOREIGN_TYPES.contains(name), _ -> true);
     }
 
     /** True if the route equals the documented path or lies below it. */
