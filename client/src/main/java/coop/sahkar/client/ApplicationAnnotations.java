@@ -222,7 +222,9 @@ final class ApplicationAnnotations extends JacksonAnnotationIntrospector {
             return wanted.getDefaultValue();
         }
         if (value instanceof Class<?> code
-                && wanted.getDeclaringClass().getPackage() == JsonDeserialize.class.getPackage()
+                && wanted.getDeclaringClass()
+                        .getPackageName()
+                        .equals(JsonDeserialize.class.getPackageName())
                 && !TYPE_ATTRIBUTES.contains(wanted.getName())) {
             return ownClass(code, wanted, owner);
         }

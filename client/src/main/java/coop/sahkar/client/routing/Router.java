@@ -4,16 +4,18 @@ import coop.sahkar.client.provider.DataUse;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Offer;
+import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.routing.Course.Miss;
 import coop.sahkar.client.routing.Step.Skipped;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Selects the provider for a request's next attempt.
@@ -113,7 +115,8 @@ public final class Router {
     }
 
     private static long waitBudgetMillis(Course history, Policy policy) {
-        return TimeUnit.MILLISECONDS.convert(policy.waitAtMost()) - history.waitedMillis();
+        Duration limit = Collections.min(List.of(policy.waitAtMost(), Patience.FOREVER));
+        return limit.toMillis() - history.waitedMillis();
     }
 
     private static boolean mustGiveUp(Course history, Policy policy) {
