@@ -1,7 +1,7 @@
 package coop.sahkar.client;
 
-import java.util.Set;
 import java.util.HashSet;
+import java.util.Set;
 import tools.jackson.databind.BeanDescription;
 import tools.jackson.databind.DeserializationConfig;
 import tools.jackson.databind.DeserializationContext;

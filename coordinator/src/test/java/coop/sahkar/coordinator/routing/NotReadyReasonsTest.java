@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.routing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
@@ -10,10 +11,9 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
-import coop.sahkar.proto.Span;
-import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
