@@ -88,7 +88,7 @@ final class BulkCall {
             compute(null);
             return embeddings();
         } catch (InferenceException e) {
-            throw vectors.isEmpty() ? e : e.withPartialEmbeddings(embeddings());
+            throw vectors.isEmpty() ? e : e.attachEmbeddings(embeddings());
         }
     }
 
@@ -97,7 +97,7 @@ final class BulkCall {
             compute(query);
             return ranking();
         } catch (InferenceException e) {
-            throw e.withPartialRanking(ranking());
+            throw e.attachRanking(ranking());
         }
     }
 

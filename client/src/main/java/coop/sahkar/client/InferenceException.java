@@ -77,12 +77,12 @@ public abstract sealed class InferenceException extends RuntimeException {
         return partialRanking;
     }
 
-    InferenceException withPartialEmbeddings(Embeddings finished) {
+    InferenceException attachEmbeddings(Embeddings finished) {
         partialEmbeddings = finished;
         return this;
     }
 
-    InferenceException withPartialRanking(List<RankedDocument> finished) {
+    InferenceException attachRanking(List<RankedDocument> finished) {
         partialRanking = finished;
         return this;
     }

@@ -31,7 +31,8 @@ class JarVersionIT {
         }
         assertThat(versions).hasSizeGreaterThanOrEqualTo(6);
         assertThat(versions)
-                .allSatisfy((name, version) -> assertThat(name).endsWith("-" + version + ".jar"));
+                .allSatisfy((name, version) ->
+                        assertThat(name.replace("-unshaded", "")).endsWith("-" + version + ".jar"));
     }
 
     @Test
