@@ -285,6 +285,12 @@ public final class LeaseTable {
                                 .count();
     }
 
+    /** True if the worker's latest control stream was opened after this time. */
+    public synchronized boolean attachedAfter(String workerId, long millis) {
+        Lease lease = leases.get(workerId);
+        return lease != null && lease.attachedAtMillis.stream().anyMatch(at -> at > millis);
+    }
+
     /** Returns the number of attached workers that are not leaving. */
     public synchronized int attached() {
         return (int) leases.values().stream().filter(lease -> lease.open && !lease.leaving).count();

@@ -2,6 +2,8 @@ package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.coordinator.liveness.LeaseTable.Absence;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.PoolState;
 import java.util.HashMap;
 import java.util.List;
@@ -48,6 +50,11 @@ final class AbsentWorkers {
             observations.put(absence.workerId(), new Observation(absence, now));
         }
         AllowedWorkers allowed = new AllowedWorkers(state, servedBy);
+        if (liveness.holders(modelId).values().stream()
+                .anyMatch(worker ->
+                        isConnecting(worker, now) && allowed.contains(worker.workerId()))) {
+            return true;
+        }
         return observations.values().stream()
                 .map(Observation::absence)
                 .filter(absence -> absence.modelIds().contains(modelId))
@@ -55,5 +62,14 @@ final class AbsentWorkers {
                 .filter(absence -> absence.silent() || tokens >= LONG_REQUEST_TOKENS)
                 .map(Absence::workerId)
                 .anyMatch(allowed::contains);
+    }
+
+    /**
+     * True while a worker that has just attached is probed, or opens its relay. After a restart of
+     * the coordinator, that is every worker, and none has a known absence.
+     */
+    private boolean isConnecting(WorkerPresence worker, long nowMillis) {
+        return (worker.reach() == Reach.TESTING || worker.reach() == Reach.UNREACHABLE)
+                && liveness.leases().attachedAfter(worker.workerId(), nowMillis - RETURN_MILLIS);
     }
 }

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
 import coop.sahkar.coordinator.liveness.ShardStatusFixture;
+import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
@@ -91,6 +92,10 @@ class OutageTest {
     }
 
     OutageTest() {
+        report();
+    }
+
+    private void report() {
         ShardStatus shard =
                 ShardStatusFixture.of(
                         model.id(),
@@ -106,7 +111,7 @@ class OutageTest {
                         0,
                         0,
                         TokenTimings.UNKNOWN);
-        leases.onReport("a", stream, 1, List.of(shard), 0);
+        leases.onReport("a", stream, 1, List.of(shard), now);
     }
 
     @Test
@@ -119,6 +124,18 @@ class OutageTest {
         assertWaits(SHORT, true);
         now++;
         assertWaits(LONG, false);
+    }
+
+    @Test
+    void aWorkerThatHasJustAttachedIsAwaitedWhileItIsProbedAndOpensItsRelay() {
+        leases.setProbedReach("a", stream, Reach.TESTING);
+        assertWaits(SHORT, true);
+        leases.setProbedReach("a", stream, Reach.UNREACHABLE);
+        now = AbsentWorkers.RETURN_MILLIS - 1;
+        report();
+        assertWaits(SHORT, true);
+        now++;
+        assertWaits(SHORT, false);
     }
 
     @Test
