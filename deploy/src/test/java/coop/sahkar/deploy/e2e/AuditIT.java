@@ -61,20 +61,14 @@ class AuditIT {
                 start(
                         TestPool.start(scratch).withWorkers(TINY_MEMORY, Map.of()),
                         Distribution.bundledModel(),
-                        STAGES)) {
+                        STAGES,
+                        "pool.min_kv_positions=8192")) {
             assertThat(pool.run("status"))
                     .contains("layers checked by a witness: none; never: 0-5");
-            pool.run(
-                    "policy",
-                    "set",
-                    FAST_CHECKS,
-                    "ledger.usage_interval_millis=100",
-                    "pool.min_kv_positions=8192");
+            pool.run("policy", "set", FAST_CHECKS, "ledger.usage_interval_millis=100");
             String right = Questions.steadyText(scratch);
-            await("checks of every layer")
-                    .until(() ->
-                            steady(pool).equals(right)
-                                    && pool.status().getModels(0).getUncheckedCount() == 0);
+            assertThat(steady(pool)).isEqualTo(right);
+            awaitChecksOfEveryLayer(pool);
             assertThat(pool.asOperator("doctor").out())
                     .contains("layers checked by a witness: 0-5; never: none");
             String faulty = pool.chain().get(1);
@@ -104,6 +98,22 @@ class AuditIT {
             pool.node(faulty).awaitOutput("The quarantine has ended");
             pool.awaitOneShardEach(STAGES + 1);
         }
+    }
+
+    /**
+     * Only shards in use are checked. The requests are tiny, because a busy shard tests itself
+     * every 30 seconds, and could find the fault before wrong rows are cached.
+     */
+    private static void awaitChecksOfEveryLayer(TestPool pool) {
+        InferenceRequest oneToken =
+                InferenceRequest.prompt(pool.model(), "1")
+                        .with(GenerationOptions.builder().maxTokens(1).build());
+        await("checks of every layer")
+                .pollInterval(Duration.ofSeconds(1))
+                .until(() -> {
+                    var _ = pool.client().complete(oneToken);
+                    return pool.status().getModels(0).getUncheckedCount() == 0;
+                });
     }
 
     private static void assertQuarantineIsShown(TestPool pool, String faulty) throws Exception {
@@ -194,9 +204,15 @@ class AuditIT {
 
     /**
      * Serves a model with one stage per worker, each with a math library that can be made faulty.
+     *
+     * @param settings those that affect placement; set later, they would move shards under the test
      */
-    private TestPool start(TestPool pool, Path model, int workers) throws Exception {
+    private TestPool start(TestPool pool, Path model, int workers, String... settings)
+            throws Exception {
         try {
+            for (String setting : settings) {
+                pool.run("policy", "set", setting);
+            }
             Path library =
                     Preload.compile("cards/faulty_math.c", scratch.resolve("faulty_math.so"));
             for (int i = 1; i <= workers; i++) {
