@@ -34,6 +34,7 @@ import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** A pool that does not start a request, and one that returns. */
@@ -93,6 +94,21 @@ class SleepingPoolTest {
 
             assertThat(answer.timeUntilStalled(LIMIT))
                     .isEqualTo(stretched(Duration.ofSeconds(secondsLeft)));
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"8, 7", "20, 10", "60, 15"})
+    void aComputingRequestWaitsForTheNextHeartbeatWhateverItsTimeout(
+            int timeoutSeconds, int silenceSeconds) throws Exception {
+        Duration timeout = stretched(Duration.ofSeconds(timeoutSeconds));
+        try (FakePool pool = new FakePool((request, out) -> out.onNext(FakePool.started()));
+                Provider provider = FakePool.provider(pool.address(), time)) {
+            Answer answer = provider.ask(new Call(REQUEST, "m", "", 0, 1, Optional.of(timeout)));
+            answer.take(TestDefaults.HANG);
+
+            assertThat(answer.timeUntilStalled(LIMIT))
+                    .isEqualTo(stretched(Duration.ofSeconds(silenceSeconds)));
         }
     }
 

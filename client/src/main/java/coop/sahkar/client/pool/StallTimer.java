@@ -15,6 +15,9 @@ final class StallTimer {
      */
     private static final Duration MIN_SILENCE_WHILE_COMPUTING = Duration.ofSeconds(15);
 
+    /** Even a request with a short timeout waits this long for a computing pool's heartbeat. */
+    private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(7);
+
     private final Time time;
     private final long maxNanos;
     private long lastProgressNanos;
@@ -65,7 +68,11 @@ final class StallTimer {
                 computing
                         ? Math.max(limit.toNanos(), MIN_SILENCE_WHILE_COMPUTING.toNanos())
                         : limit.toNanos();
+        long cap =
+                computing
+                        ? Math.max(maxNanos, time.stretch(HEARTBEAT_TIMEOUT.toNanos()))
+                        : maxNanos;
         return Duration.ofNanos(
-                Math.min(time.stretch(allowed), maxNanos) - (time.nanoTime() - lastProgressNanos));
+                Math.min(time.stretch(allowed), cap) - (time.nanoTime() - lastProgressNanos));
     }
 }
