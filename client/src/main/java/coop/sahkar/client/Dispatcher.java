@@ -104,11 +104,15 @@ final class Dispatcher {
 
     /** Returns whether another provider would get the request at once if this attempt failed. */
     synchronized boolean hasAlternative(
-            Need need, Candidate current, Failure failure, Course history, Policy policy) {
+            Need need,
+            List<Candidate> candidates,
+            Candidate current,
+            Failure failure,
+            Course history,
+            Policy policy) {
         long now = time.monotonicMillis();
         Course after = history.missed(current, failure.again(false), policy, now, 0);
-        return Router.next(need, candidates(need), standings, after, policy, now)
-                instanceof Step.Ask;
+        return Router.next(need, candidates, standings, after, policy, now) instanceof Step.Ask;
     }
 
     synchronized Course onFailure(

@@ -33,6 +33,14 @@ final class JavaTypes {
                     .disable(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
                     .build();
 
+    private static final ClassValue<String> SCHEMAS =
+            new ClassValue<>() {
+                @Override
+                protected String computeValue(Class<?> type) {
+                    return TypeSchema.of(MAPPER, type).toString();
+                }
+            };
+
     private JavaTypes() {}
 
     /**
@@ -41,7 +49,7 @@ final class JavaTypes {
      * @throws IllegalArgumentException naming the component that is not supported
      */
     static String schema(Class<?> type) {
-        return TypeSchema.of(MAPPER, type).toString();
+        return SCHEMAS.get(type);
     }
 
     /**

@@ -118,7 +118,8 @@ final class RetryLoop {
 
     /** Returns whether another provider would get the request at once if this attempt failed. */
     boolean hasAlternative(Attempt current, Failure cause) {
-        return dispatcher.hasAlternative(need, current.candidate(), cause, history, policy);
+        return dispatcher.hasAlternative(
+                need, candidates, current.candidate(), cause, history, policy);
     }
 
     private Step nextStep() {
