@@ -153,16 +153,32 @@ class AccountPagesIT extends InBrowser {
     }
 
     @Test
+    void theJavaSnippetOfAPoolWithoutTlsShowsHowToAllowItsRepository() throws Exception {
+        try (Visitor member = visitor(1000, 800, ColorScheme.LIGHT)) {
+            Page page = member.page();
+            respond(page, "/v1/installer", "{\"maven_version\":\"1-a\"}");
+            respond(page, "/v1/about", "{\"base_url\":\"http://pool.test:7311\"}");
+            member.setApiKey(pool().createKey("gradle-user"));
+            member.open("/account");
+
+            assertThat(snippet(page, "Java"))
+                    .contains(
+                            "<mirrorOf>sahkar</mirrorOf><url>http://pool.test:7311/maven</url>",
+                            "allowInsecureProtocol = true");
+            member.screenshot("account-java");
+        }
+    }
+
+    private static void respond(Page page, String path, String body) {
+        page.route("**" + path, route -> route.fulfill(new Route.FulfillOptions().setBody(body)));
+    }
+
+    @Test
     void aMemberCreatesAKeyRunsTheSnippetsAndRevokesIt(@TempDir Path folder) throws Exception {
         try (Visitor hari = visitor(320, 740, ColorScheme.DARK)) {
             Page page = hari.page();
             // Only a coordinator that runs from a distribution has this route.
-            page.route(
-                    "**/v1/installer",
-                    route ->
-                            route.fulfill(
-                                    new Route.FulfillOptions()
-                                            .setBody("{\"maven_version\":\"1-a\"}")));
+            respond(page, "/v1/installer", "{\"maven_version\":\"1-a\"}");
             hari.setApiKey(pool().createKey("hari"));
             hari.open("/account");
             page.getByLabel("Purpose").fill("scripts");
@@ -182,7 +198,8 @@ class AccountPagesIT extends InBrowser {
                     .isNotBlank()
                     .doesNotContain("Exception", "error");
             assertThat(Files.readString(source))
-                    .contains(pool().address() + "/maven", "<version>1-a<");
+                    .contains(pool().address() + "/maven", "<version>1-a<")
+                    .doesNotContain("<mirror>");
             assertAgentSettings(hari, key);
             assertThat(snippet(page, "Python")).contains(pool().address() + "/v1");
             Locator tokensToday = page.locator(".figures dd").first();

@@ -21,10 +21,19 @@ import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
+import io.grpc.BindableService;
+import io.grpc.Server;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.stub.StreamObserver;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -35,7 +44,10 @@ import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalInt;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
@@ -341,6 +353,52 @@ class ClientProvidersIT extends WithPool {
         assertThat(run.exitCode()).as(run.err()).isZero();
         assertThat(run.out()).containsIgnoringCase("worker");
         assertThat(run.err()).contains("tokens/s").doesNotContain("Exception");
+    }
+
+    @Test
+    void chatLeavesAQueueThatMovesMoreSlowlyThanItsLimit() throws Exception {
+        try (ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor()) {
+            Server slow =
+                    NettyServerBuilder.forAddress(
+                                    new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
+                            .addService(slowQueue(timer))
+                            .build()
+                            .start();
+            try {
+                Distribution.Run run =
+                        command(
+                                "What is a worker?",
+                                "chat",
+                                "--coordinator=127.0.0.1:" + slow.getPort(),
+                                "--model=queued",
+                                "--fallback=http://%s/v1#%s"
+                                        .formatted(pool().address(), pool().model()),
+                                "--fallback-after=1");
+                assertThat(run.exitCode()).as(run.err()).isZero();
+                assertThat(run.out()).containsIgnoringCase("worker");
+            } finally {
+                slow.shutdownNow();
+            }
+        }
+    }
+
+    /** Never starts a request, and advances it often enough for the default limit. */
+    private static BindableService slowQueue(ScheduledExecutorService timer) {
+        AtomicInteger position = new AtomicInteger(Integer.MAX_VALUE);
+        return new GenerationGrpc.GenerationImplBase() {
+            @Override
+            public void generate(GenerateRequest request, StreamObserver<GenerationEvent> out) {
+                Runnable advance =
+                        () -> {
+                            GenerationEvent.Builder event = GenerationEvent.newBuilder();
+                            event.getPrefilledBuilder()
+                                    .getHeartbeatBuilder()
+                                    .setQueuePosition(position.decrementAndGet());
+                            out.onNext(event.build());
+                        };
+                var _ = timer.scheduleWithFixedDelay(advance, 0, 5, TimeUnit.SECONDS);
+            }
+        };
     }
 
     private Distribution.Run command(String input, String... arguments) throws Exception {
