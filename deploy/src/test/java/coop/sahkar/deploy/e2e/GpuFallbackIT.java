@@ -225,6 +225,8 @@ class GpuFallbackIT {
         try (Node terminal =
                 Node.start(
                         command.command(
+                                "env",
+                                "--default-signal=INT", // a background build ignores it
                                 "sh",
                                 "-c",
                                 "mkfifo \"$1\"; exec script -qec \"$0\" /dev/null <>\"$1\"",
