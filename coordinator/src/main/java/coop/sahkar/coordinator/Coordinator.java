@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.cluster.ClusterService;
 import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
 import coop.sahkar.coordinator.cluster.SegmentLoop;
 import coop.sahkar.coordinator.cluster.SegmentPeers;
+import coop.sahkar.coordinator.control.CoordinatorFeatures;
 import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
@@ -28,6 +29,7 @@ import coop.sahkar.coordinator.control.UnknownArchitectures;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
 import coop.sahkar.coordinator.control.WorkerControlService;
+import coop.sahkar.coordinator.identity.CaKeyReplicator;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;
@@ -129,6 +131,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final RelayComponents relay;
     private final CoordinatorIdentity identity;
     private final MembershipService members;
+private final CoordinatorFeatures features = new CoordinatorFeatures();
+private final CaKeyReplicator caKey;
     private final LimitsManager limits;
     private final AccessControl accessControl;
     private final LedgerComponents ledger;
@@ -185,6 +189,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.members = createMembership(unixMillis, random);
+this.caKey = new CaKeyReplicator(identity, log, features, time);
         this.workerControl =
                 new WorkerControlService(
                         id,
@@ -370,7 +375,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                             StartupSteps.createHostKey(options, random),
                             random,
                             time);
-            identity.startRenewal(coordinator.gateways);
+            coordinator.caKey.start(options.joinAddress() != null);
+identity.startRenewal(coordinator.gateways);
             coordinator.relay.onSourcesChanged(coordinator.workerControl::requestSend);
             coordinator.startLoops();
             return coordinator;
@@ -422,10 +428,13 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     public void announce(String gateway, boolean explicit, SortedMap<String, String> settings) {
         gateways.setBoundAddress(gateway);
-        clusterMonitor.announce(
-                new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId, settings),
-                explicit);
-    }
+        features.announce(settings, all -> clusterMonitor.announce(new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId, all), explicit));
+}
+
+/** Returns the features that this coordinator announces. */
+public CoordinatorFeatures features() {
+return features;
+}
 
     /**
      * Returns a future that completes with a message when this coordinator is removed from the
@@ -552,8 +561,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 limits.service(),
                 ledger.service(),
                 publicRecord,
-                cluster,
-                members);
+                cluster, caKey, members);
     }
 
     @Override
@@ -794,7 +802,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     @Override
     public void close() {
-        audits.close();
+        caKey.close();
+audits.close();
         modelFaults.close();
         workerControl.close();
         relay.manager().close();

@@ -48,7 +48,8 @@ public final class CoordinatorIdentity implements AutoCloseable {
 
     private final NodeFolder folder;
     private final @Nullable NodeTls tls;
-    private final @Nullable CertificateAuthority authority;
+    private volatile @Nullable CertificateAuthority authority;
+private volatile boolean sharing;
     private final Time time;
     private @Nullable Renewal renewal;
     private @Nullable ScheduledExecutorService reissuer;
@@ -61,6 +62,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
         this.folder = folder;
         this.tls = tls;
         this.authority = authority;
+this.sharing = folder.sharesAuthority();
         this.time = time;
     }
 
@@ -115,6 +117,38 @@ public final class CoordinatorIdentity implements AutoCloseable {
     /** Returns the certificate authority (CA); empty if this coordinator lacks its key. */
     Optional<CertificateAuthority> authority() {
         return Optional.ofNullable(authority);
+    }
+
+    /** Whether every voting member should have the CA key. */
+    boolean isSharing() {
+        return sharing;
+    }
+
+    synchronized void enableSharing() throws IdentityException {
+        if (!sharing) {
+            folder.shareAuthority();
+            sharing = true;
+        }
+    }
+
+    /** Saves the CA key from another coordinator, and issues certificates from then on. */
+    void installAuthority(byte[] pem) throws IdentityException {
+        CertificateAuthority copy;
+        try {
+            copy = CertificateAuthority.fromPem(pem, new SecureRandom());
+        } catch (GeneralSecurityException e) {
+            throw new IdentityException("the received key is invalid: " + e.getMessage(), e);
+        }
+        if (tls == null || !copy.certificate().equals(tls.credentials().authority())) {
+            throw new IdentityException("the received key belongs to another co-operative");
+        }
+        enableSharing();
+        // An operator may have copied the file by hand since this coordinator started.
+        if (folder.authority(new SecureRandom()).isEmpty()) {
+            folder.keep(copy);
+        }
+        folder.publish(copy);
+        authority = copy;
     }
 
     /**

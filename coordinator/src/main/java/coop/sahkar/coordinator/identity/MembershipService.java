@@ -176,7 +176,7 @@ public final class MembershipService extends IdentityGrpc.IdentityImplBase {
                 .orElseThrow(() ->
                         statusError(
                                 Status.FAILED_PRECONDITION,
-                                "this coordinator does not have the CA key; ask the one where the co-operative was founded"));
+                                "this coordinator does not have the CA key; an operator can copy it to every coordinator with 'sahkar identity share-key'"));
     }
 
     private static CertificateWish verifiedCsr(CertificateRequest request) {

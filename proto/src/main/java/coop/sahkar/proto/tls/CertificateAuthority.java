@@ -162,10 +162,15 @@ public final class CertificateAuthority {
     /** Reads a CA saved by {@link #write}. */
     public static CertificateAuthority read(Path file, SecureRandom random)
             throws IOException, GeneralSecurityException {
-        byte[] text = PrivateFiles.read(file);
+        return fromPem(PrivateFiles.read(file), random);
+    }
+
+    /** Parses the result of {@link #toPem}. */
+    public static CertificateAuthority fromPem(byte[] text, SecureRandom random)
+            throws GeneralSecurityException {
         List<X509Certificate> certificates = Pem.certificates(text);
         if (certificates.size() != 1) {
-            throw new CertificateException(file + " does not contain exactly one CA certificate");
+            throw new CertificateException("it does not contain exactly one CA certificate");
         }
         X500Principal name = certificates.get(0).getSubjectX500Principal();
         String coop = name.getName(X500Principal.RFC2253).replaceAll(".*,O=", "");
@@ -177,8 +182,12 @@ public final class CertificateAuthority {
         if (Files.exists(file)) {
             throw new IOException(file + " already exists");
         }
-        String text = Pem.encode(key) + Pem.encode(certificate);
-        PrivateFiles.write(file, text.getBytes(StandardCharsets.US_ASCII));
+        PrivateFiles.write(file, toPem());
+    }
+
+    /** Returns the private key, unencrypted, and the certificate. */
+    public byte[] toPem() throws GeneralSecurityException {
+        return (Pem.encode(key) + Pem.encode(certificate)).getBytes(StandardCharsets.US_ASCII);
     }
 
     /** The name of the co-operative. */

@@ -20,7 +20,7 @@ import java.util.stream.Collectors;
  * node-key} (the permanent identity key), {@code credentials.pem} (the TLS certificate and its
  * key), {@code ca.pem} (the public CA certificate), {@code coordinators} (their addresses), {@code
  * revoked} (the revocations that a worker has seen) and, on coordinators that issue certificates,
- * {@code authority.pem} (the CA key).
+ * {@code authority.pem} (the CA key) and the empty file {@code share-authority}.
  */
 @Internal
 public final class NodeFolder {
@@ -33,7 +33,8 @@ public final class NodeFolder {
     private static final int REQUIRED_SPACE_BYTES = 64 * 1024;
 
     private static final String AUTHORITY = "authority.pem";
-    private static final String REVOKED = "revoked";
+    private static final String SHARE_AUTHORITY = "share-authority";
+private static final String REVOKED = "revoked";
 
     private final Path folder;
 
@@ -214,6 +215,21 @@ public final class NodeFolder {
             PrivateFiles.folder(folder);
             authority.write(file);
         } catch (IOException | GeneralSecurityException e) {
+            throw unusable(file, e);
+        }
+    }
+
+    /** Whether the CA key may be copied to the other coordinators. */
+    public boolean sharesAuthority() {
+        return Files.exists(folder.resolve(SHARE_AUTHORITY));
+    }
+
+    /** Allows copying the CA key to the other coordinators. */
+    public void shareAuthority() throws IdentityException {
+        Path file = folder.resolve(SHARE_AUTHORITY);
+        try {
+            PrivateFiles.write(file, new byte[0]);
+        } catch (IOException e) {
             throw unusable(file, e);
         }
     }

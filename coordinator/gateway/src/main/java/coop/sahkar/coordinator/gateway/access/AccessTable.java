@@ -30,6 +30,7 @@ import com.linecorp.armeria.common.HttpMethod;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.proto.v1.AccountsGrpc;
+import coop.sahkar.proto.v1.CaKeyGrpc;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.DirectLinksGrpc;
 import coop.sahkar.proto.v1.GenerationGrpc;
@@ -364,7 +365,8 @@ public final class AccessTable {
                                     ClusterGrpc.getBackupMethod()),
                     row("Issue join tokens, list nodes", COORDINATOR_NODE)
                             .grpc(IdentityGrpc.getIssueTokenMethod(), IdentityGrpc.getListMethod()),
-                    row("Revoke a node", COORDINATOR_NODE)
+                    row("Share the CA key among voting members", COORDINATOR_NODE).grpc(CaKeyGrpc.getGetMethod(), CaKeyGrpc.getShareMethod()),
+row("Revoke a node", COORDINATOR_NODE)
                             .grpc(IdentityGrpc.getRevokeMethod())
                             .reason(FOR_OTHERS_IF_MEMBERS_DECIDE),
                     row("Fetch a segment of the record", COORDINATOR_NODE)

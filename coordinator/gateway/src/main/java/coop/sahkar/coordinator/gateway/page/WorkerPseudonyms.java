@@ -98,7 +98,7 @@ public final class WorkerPseudonyms {
 
     /** Returns the status without worker names, addresses, or messages that may contain them. */
     public PoolStatus redact(PoolStatus status) {
-        PoolStatus.Builder redacted = status.toBuilder();
+        PoolStatus.Builder redacted = status.toBuilder().clearCoordinators();
         for (WorkerStatus.Builder worker : redacted.getWorkersBuilderList()) {
             var hello = worker.getHelloBuilder();
             hello.setWorkerId(pseudonym(hello.getWorkerId()))

@@ -21,6 +21,7 @@ import coop.sahkar.proto.tls.Joining;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.ListNodesReply;
+import coop.sahkar.proto.v1.ShareCaKeyReply;
 import java.util.List;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -37,7 +38,9 @@ import picocli.CommandLine.Parameters;
             "",
             "Certificates make a pool that spans several machines encrypted and closed. 'init' creates a co-operative for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
             "",
-            "token, list and revoke need a coordinator's certificate: run them on its machine, as its user. Only coordinators that have the CA key, tls/authority.pem, issue tokens and renew certificates: the first coordinator, and any other that you copy the key to.",
+            "token, list, revoke and share-key need a coordinator's certificate: run them on its machine, as its user.",
+"",
+"Issuing certificates takes the CA key, tls/authority.pem, which every coordinator of a new pool has. In a pool created by 0.3.0 or earlier, 'share-key' copies it to all present and future coordinators. That cannot be undone: a removed coordinator keeps its copy.",
             ""
         },
         footer = {
@@ -49,13 +52,21 @@ import picocli.CommandLine.Parameters;
             "  sahkar identity revoke worker/w-x2k4m7ab -c 192.168.1.10:7311"
         })
 public final class IdentityCommand extends Subcommand {
-    enum Action {
+    private static final int SHARE_POLLS = 60;
+private static final int SHARE_POLL_MILLIS = 500;
+
+enum Action {
         INIT,
         TOKEN,
         JOIN,
         LIST,
-        REVOKE
-    }
+        REVOKE, SHARE_KEY;
+
+@Override
+public String toString() {
+return name().toLowerCase(Locale.ROOT).replace('_', '-');
+}
+}
 
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
@@ -66,7 +77,7 @@ public final class IdentityCommand extends Subcommand {
     @Parameters(
             index = "0",
             paramLabel = "ACTION",
-            description = "init, token, join, list or revoke.")
+            description = "init, token, join, list, revoke or share-key.")
     private Action action = Action.LIST;
 
     @Parameters(
@@ -123,7 +134,7 @@ public final class IdentityCommand extends Subcommand {
     private int minutes = 60;
 
     @Override
-    public Integer call() {
+    public Integer call() throws InterruptedException {
         try {
             switch (action) {
                 case INIT -> init();
@@ -131,6 +142,7 @@ public final class IdentityCommand extends Subcommand {
                 case JOIN -> join();
                 case LIST -> list();
                 case REVOKE -> revoke();
+case SHARE_KEY -> shareKey();
             }
         } catch (IdentityException e) {
             throw NodeMembership.toCommandFailure(e);
@@ -148,7 +160,32 @@ public final class IdentityCommand extends Subcommand {
         output.print(out(), () -> IdentityClient.fields(nodes), () -> IdentityClient.text(nodes));
     }
 
-    private void init() throws IdentityException {
+    private void shareKey() throws InterruptedException {
+IdentityClient client = identityClient();
+ShareCaKeyReply progress = client.shareKey();
+if (progress.getPendingCount() > 0) {
+note("Copying the CA key to every coordinator ...");
+}
+for (int i = 0; i < SHARE_POLLS && progress.getPendingCount() > 0; i++) {
+Thread.sleep(SHARE_POLL_MILLIS);
+progress = client.shareKey();
+}
+if (progress.getPendingCount() > 0) {
+throw new CommandFailure(ExitCode.FAILED, describePending(progress));
+}
+List<String> holders = progress.getHoldersList();
+output.print(out(), () -> Json.object("holders", holders),
+() -> "Every coordinator has the CA key: %s. Those that join later get it too.".formatted(String.join(", ", holders)));
+}
+
+private static String describePending(ShareCaKeyReply progress) {
+return progress.getHoldersCount() == 0
+? "Sharing is on, but no coordinator offers the CA key. Start and upgrade every coordinator. If the first one is lost, put your copy of tls/authority.pem in another's data folder, and restart that one."
+: "Sharing is on, but the CA key has not reached %s. It is copied as soon as they run this release and can reach %s; see 'sahkar coordinator status' and their logs."
+.formatted(String.join(", ", progress.getPendingList()), String.join(" or ", progress.getHoldersList()));
+}
+
+private void init() throws IdentityException {
         String nodeId = nodeId(Role.COORDINATOR);
         NodeFolder folder =
                 CaBootstrap.create(

@@ -7,12 +7,18 @@ import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.v1.CaKeyGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
 import coop.sahkar.proto.v1.ListNodesReply;
 import coop.sahkar.proto.v1.ListNodesRequest;
 import coop.sahkar.proto.v1.NodeReference;
+import coop.sahkar.proto.v1.ShareCaKeyReply;
+import coop.sahkar.proto.v1.ShareCaKeyRequest;
 import coop.sahkar.proto.v1.TokenReply;
 import coop.sahkar.proto.v1.TokenRequest;
+import io.grpc.Channel;
+import io.grpc.Status;
+import io.grpc.stub.AbstractStub;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -114,15 +120,24 @@ public record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembersh
         var _ = call(stub -> stub.revoke(node));
     }
 
-    private <A> A call(Function<IdentityGrpc.IdentityBlockingStub, A> rpc) {
+    /** Turns on the replication of the CA key, and returns its progress. */
+public ShareCaKeyReply shareKey() {
+return call(CaKeyGrpc::newBlockingStub, stub -> stub.share(ShareCaKeyRequest.getDefaultInstance()));
+}
+
+private <A> A call(Function<IdentityGrpc.IdentityBlockingStub, A> rpc) {
+return call(IdentityGrpc::newBlockingStub, rpc);
+}
+
+private <S extends AbstractStub<S>, A> A call(Function<Channel, S> stubs, Function<S, A> rpc) {
         return PoolCalls.callFirst(
                 coordinators,
                 identity.transport(),
                 channel ->
                         rpc.apply(
-                                IdentityGrpc.newBlockingStub(channel)
+                                stubs.apply(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
-                (address, status) ->
+                (address, status) -> status.getCode() == Status.Code.UNIMPLEMENTED ? "The coordinator at %s runs an older release; upgrade it first.".formatted(address) :
                         "The coordinator at %s rejected the request: %s."
                                 .formatted(address, SpokenStatus.of(status)));
     }
