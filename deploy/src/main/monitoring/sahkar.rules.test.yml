@@ -102,7 +102,7 @@ tests:
               description: >-
                 In 6d 22h 0m 0s nobody will speak with it any more. Its log says why ('sahkar service show coordinator'
                 on its machine). Usually no coordinator runs that has tls/authority.pem in its data folder: start the
-                one that has, or copy the file to another.
+                one that has, and run 'sahkar identity share-key'.
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 50m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing",alertname="SahkarWorkerExcluded"})', eval_time: 4h,

@@ -94,7 +94,7 @@ groups:
           description: >-
             In {{ $value | humanizeDuration }} nobody will speak with it any more. Its log says why ('sahkar service
             show coordinator' on its machine). Usually no coordinator runs that has tls/authority.pem in its data folder:
-            start the one that has, or copy the file to another.
+            start the one that has, and run 'sahkar identity share-key'.
 
       - alert: SahkarOneHolder
         expr: max by (model) (sahkar_model_holders) == 1

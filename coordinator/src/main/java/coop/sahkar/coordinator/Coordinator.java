@@ -131,8 +131,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final RelayComponents relay;
     private final CoordinatorIdentity identity;
     private final MembershipService members;
-private final CoordinatorFeatures features = new CoordinatorFeatures();
-private final CaKeyReplicator caKey;
+    private final CoordinatorFeatures features = new CoordinatorFeatures();
+    private final CaKeyReplicator caKey;
     private final LimitsManager limits;
     private final AccessControl accessControl;
     private final LedgerComponents ledger;
@@ -189,7 +189,7 @@ private final CaKeyReplicator caKey;
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.members = createMembership(unixMillis, random);
-this.caKey = new CaKeyReplicator(identity, log, features, time);
+        this.caKey = new CaKeyReplicator(identity, log, features, time);
         this.workerControl =
                 new WorkerControlService(
                         id,
@@ -376,7 +376,7 @@ this.caKey = new CaKeyReplicator(identity, log, features, time);
                             random,
                             time);
             coordinator.caKey.start(options.joinAddress() != null);
-identity.startRenewal(coordinator.gateways);
+            identity.startRenewal(coordinator.gateways);
             coordinator.relay.onSourcesChanged(coordinator.workerControl::requestSend);
             coordinator.startLoops();
             return coordinator;
@@ -428,13 +428,19 @@ identity.startRenewal(coordinator.gateways);
      */
     public void announce(String gateway, boolean explicit, SortedMap<String, String> settings) {
         gateways.setBoundAddress(gateway);
-        features.announce(settings, all -> clusterMonitor.announce(new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId, all), explicit));
-}
+        features.announce(
+                settings,
+                all ->
+                        clusterMonitor.announce(
+                                new CoordinatorRecord(
+                                        id, gateway, FeatureLevel.SUPPORTED, ticketKeyId, all),
+                                explicit));
+    }
 
-/** Returns the features that this coordinator announces. */
-public CoordinatorFeatures features() {
-return features;
-}
+    /** Returns the features that this coordinator announces. */
+    public CoordinatorFeatures features() {
+        return features;
+    }
 
     /**
      * Returns a future that completes with a message when this coordinator is removed from the
@@ -561,7 +567,9 @@ return features;
                 limits.service(),
                 ledger.service(),
                 publicRecord,
-                cluster, caKey, members);
+                cluster,
+                caKey,
+                members);
     }
 
     @Override
@@ -803,7 +811,7 @@ return features;
     @Override
     public void close() {
         caKey.close();
-audits.close();
+        audits.close();
         modelFaults.close();
         workerControl.close();
         relay.manager().close();

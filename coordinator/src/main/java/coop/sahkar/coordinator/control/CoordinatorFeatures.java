@@ -67,7 +67,8 @@ public final class CoordinatorFeatures {
     }
 
     private static List<CoordinatorFeature> featuresOf(CoordinatorRecord coordinator) {
-        List<String> names = List.of(coordinator.settings().getOrDefault(FEATURES, "").split(",", -1));
+        List<String> names =
+                List.of(coordinator.settings().getOrDefault(FEATURES, "").split(",", -1));
         return Stream.of(CoordinatorFeature.values())
                 .filter(feature -> names.contains(feature.name()))
                 .toList();

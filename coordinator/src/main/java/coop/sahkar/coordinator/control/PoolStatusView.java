@@ -162,7 +162,7 @@ public final class PoolStatusView {
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
         status.setRecord(recordStatus(state));
-status.addAllCoordinators(CoordinatorFeatures.statuses(state.cluster()));
+        status.addAllCoordinators(CoordinatorFeatures.statuses(state.cluster()));
         String host = homeWorker;
         if (host != null) {
             status.setHome(true).setDefaultModel(latestModel(state));

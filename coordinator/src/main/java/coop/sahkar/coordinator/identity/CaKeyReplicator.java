@@ -43,8 +43,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The key leaves a coordinator only while sharing is on. A new CA starts with it on; that of an
  * older release waits for {@link #share}. Each coordinator saves the setting beside its keys,
- * announces it, and adopts it from any other's announcement. So one call reaches them all, including
- * those that are down at the time.
+ * announces it, and adopts it from any other's announcement. So one call reaches them all,
+ * including those that are down at the time.
  */
 public final class CaKeyReplicator extends CaKeyGrpc.CaKeyImplBase implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(CaKeyReplicator.class);
@@ -167,8 +167,12 @@ public final class CaKeyReplicator extends CaKeyGrpc.CaKeyImplBase implements Au
             CertificateAuthority authority =
                     identity.authority()
                             .filter(_ -> identity.isSharing())
-                            .orElseThrow(() -> new IdentityException("this coordinator shares no CA key"));
-            out.onNext(GetCaKeyReply.newBuilder().setPem(ByteString.copyFrom(authority.toPem())).build());
+                            .orElseThrow(() ->
+                                    new IdentityException("this coordinator shares no CA key"));
+            out.onNext(
+                    GetCaKeyReply.newBuilder()
+                            .setPem(ByteString.copyFrom(authority.toPem()))
+                            .build());
             out.onCompleted();
         } catch (IdentityException | GeneralSecurityException e) {
             out.onError(Status.FAILED_PRECONDITION.withDescription(e.getMessage()).asException());

@@ -49,7 +49,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
     private final NodeFolder folder;
     private final @Nullable NodeTls tls;
     private volatile @Nullable CertificateAuthority authority;
-private volatile boolean sharing;
+    private volatile boolean sharing;
     private final Time time;
     private @Nullable Renewal renewal;
     private @Nullable ScheduledExecutorService reissuer;
@@ -62,7 +62,7 @@ private volatile boolean sharing;
         this.folder = folder;
         this.tls = tls;
         this.authority = authority;
-this.sharing = folder.sharesAuthority();
+        this.sharing = folder.sharesAuthority();
         this.time = time;
     }
 

@@ -12,7 +12,8 @@ import java.util.TreeMap;
  *     none
  * @param supportedLevel the highest {@link FeatureLevel} it supports
  * @param ticketKeyId the id of the key it signs session tickets with
- * @param settings its saved address settings, by file name, which a restore writes again; and its features
+ * @param settings its saved address settings, by file name, which a restore writes again; and its
+ *     features
  */
 public record CoordinatorRecord(
         String id,

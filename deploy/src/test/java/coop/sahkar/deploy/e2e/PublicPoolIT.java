@@ -173,7 +173,6 @@ class PublicPoolIT {
         Pool.succeeded(run("donor", "ledger"));
     }
 
-    /** It has no CA key, so it must request its new certificate from the first one. */
     private void checkSecondCoordinator(String name) throws Exception {
         Path token =
                 Files.writeString(

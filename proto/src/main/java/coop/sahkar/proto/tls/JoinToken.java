@@ -11,6 +11,7 @@ import java.security.MessageDigest;
 import java.security.cert.X509Certificate;
 import java.util.Base64;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * A one-line token that lets a node join a co-operative. It is a bearer secret: protect it like a
@@ -100,6 +101,15 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
         } catch (GeneralSecurityException e) {
             return false;
         }
+    }
+
+    /** Returns a copy that tries these addresses first: its own coordinators may be gone. */
+    public JoinToken preferring(List<String> addresses) {
+        return new JoinToken(
+                Stream.concat(addresses.stream(), coordinators.stream()).distinct().toList(),
+                fingerprint,
+                secret,
+                role);
     }
 
     /** The token as a line of text. */

@@ -34,7 +34,7 @@ public final class NodeFolder {
 
     private static final String AUTHORITY = "authority.pem";
     private static final String SHARE_AUTHORITY = "share-authority";
-private static final String REVOKED = "revoked";
+    private static final String REVOKED = "revoked";
 
     private final Path folder;
 

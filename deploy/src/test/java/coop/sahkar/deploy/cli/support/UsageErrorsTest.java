@@ -26,7 +26,7 @@ class UsageErrorsTest {
                 "-c host:7311 status | must come after the command: 'sahkar COMMAND -c'",
                 "keys show | has no action 'show'; use create, list or revoke",
                 "keys create bela | 'sahkar keys create --account bela'",
-                "identity | needs an action: init, token, join, list or revoke",
+                "identity | needs an action: init, token, join, list, revoke or share-key",
                 "identity token --role wroker | 'wroker' is not one of COORDINATOR, WORKER, CLIENT",
                 "chat hi --ca nofile.pem | --ca: nofile.pem is not a readable file",
                 "chat --temperature hot hi | 'hot' is not a number",

@@ -45,7 +45,7 @@ public final class CaBootstrap {
             NodeName name = NodeName.of(coop, Role.COORDINATOR, id, folder.key().open());
             CertificateAuthority authority = CertificateAuthority.create(coop, nowMillis, random);
             folder.keep(authority);
-folder.shareAuthority();
+            folder.shareAuthority();
             folder.keep(issue(authority, name, hosts, nowMillis), List.of());
             return folder;
         } catch (GeneralSecurityException | IllegalArgumentException e) {

@@ -365,8 +365,9 @@ public final class AccessTable {
                                     ClusterGrpc.getBackupMethod()),
                     row("Issue join tokens, list nodes", COORDINATOR_NODE)
                             .grpc(IdentityGrpc.getIssueTokenMethod(), IdentityGrpc.getListMethod()),
-                    row("Share the CA key among voting members", COORDINATOR_NODE).grpc(CaKeyGrpc.getGetMethod(), CaKeyGrpc.getShareMethod()),
-row("Revoke a node", COORDINATOR_NODE)
+                    row("Share the CA key among voting members", COORDINATOR_NODE)
+                            .grpc(CaKeyGrpc.getGetMethod(), CaKeyGrpc.getShareMethod()),
+                    row("Revoke a node", COORDINATOR_NODE)
                             .grpc(IdentityGrpc.getRevokeMethod())
                             .reason(FOR_OTHERS_IF_MEMBERS_DECIDE),
                     row("Fetch a segment of the record", COORDINATOR_NODE)

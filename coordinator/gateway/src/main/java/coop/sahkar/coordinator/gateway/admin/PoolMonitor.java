@@ -240,7 +240,7 @@ public final class PoolMonitor implements AutoCloseable {
     private Snapshot render(PageVisibility visibility) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("object", "pool");
-        fields.put("coordinators", pool.coordinators().size());
+        fields.put("coordinators", Math.max(1, status.getCoordinatorsCount()));
         fields.put("led", !status.getLeaderId().isEmpty());
         fields.put("certificates", pool.transport().tls().isPresent());
         fields.put("home", status.getHome());

@@ -21,6 +21,7 @@ import { useFetch } from "./requests.js";
 /** @typedef {import("./i18n.js").TextKey} TextKey */
 
 const URGENCIES = /** @type {const} */ (["now", "soon", "later"]);
+const REDUNDANCY = /^(single|ca_key|public_name)_/;
 const POLL_MILLIS = 60_000;
 
 /** A smaller skew is harmless for tickets and certificates. */
@@ -132,14 +133,15 @@ function poolFindings(pool) {
 
 /**
  * The coordinator's findings about its own machine, plus any clock skew. Its findings about the
- * pool are dropped, because `poolFindings` reports them in the user's language.
+ * pool are dropped, because `poolFindings` reports them in the user's language. Those about
+ * the coordinators' redundancy stay, since the page cannot derive them.
  * @param {{ now: number, data: Finding[] } | null} response
  * @returns {Finding[]}
  */
 function machineFindings(response) {
   const skewSeconds = response ? Math.round(Math.abs(Date.now() / 1000 - response.now)) : 0;
   const findings = (response?.data ?? [])
-    .filter((finding) => finding.where === "machine")
+    .filter((finding) => finding.where === "machine" || REDUNDANCY.test(finding.code ?? ""))
     .map(localize);
   return skewSeconds < MAX_CLOCK_SKEW_SECONDS
     ? findings

@@ -255,7 +255,7 @@ function describeCoordinators(pool) {
     ? t("oneCoordinator")
     : t("coordinators", {
         count: pool.coordinators,
-        spare: Math.floor((pool.coordinators - 1) / 2),
+        quorum: Math.floor(pool.coordinators / 2) + 1,
       });
 }
 

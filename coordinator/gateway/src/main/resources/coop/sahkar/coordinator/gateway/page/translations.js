@@ -267,8 +267,8 @@ export const TEXTS = {
     "एक समन्वयक सारा हिसाब रखता है। उसके न रहने पर कुछ नया शुरू नहीं हो सकता।",
   ],
   coordinators: [
-    "{count} coordinators keep the records together; {spare} may fail without harm.",
-    "{count} समन्वयक मिलकर हिसाब रखते हैं; {spare} के रुकने से कोई नुकसान नहीं।",
+    "{count} coordinators keep the records together; at least {quorum} of them must be running.",
+    "{count} समन्वयक मिलकर हिसाब रखते हैं; इनमें से कम से कम {quorum} का चलते रहना ज़रूरी है।",
   ],
   leaderless: [
     "The coordinators are electing a leader. Answers continue in the meantime.",

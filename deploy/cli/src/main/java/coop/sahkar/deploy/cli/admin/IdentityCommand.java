@@ -39,8 +39,8 @@ import picocli.CommandLine.Parameters;
             "Certificates make a pool that spans several machines encrypted and closed. 'init' creates a co-operative for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
             "",
             "token, list, revoke and share-key need a coordinator's certificate: run them on its machine, as its user.",
-"",
-"Issuing certificates takes the CA key, tls/authority.pem, which every coordinator of a new pool has. In a pool created by 0.3.0 or earlier, 'share-key' copies it to all present and future coordinators. That cannot be undone: a removed coordinator keeps its copy.",
+            "",
+            "Issuing certificates takes the CA key, tls/authority.pem, which every coordinator of a new pool has. In a pool created by 0.3.0 or earlier, 'share-key' copies it to all present and future coordinators. That cannot be undone: a removed coordinator keeps its copy.",
             ""
         },
         footer = {
@@ -53,20 +53,21 @@ import picocli.CommandLine.Parameters;
         })
 public final class IdentityCommand extends Subcommand {
     private static final int SHARE_POLLS = 60;
-private static final int SHARE_POLL_MILLIS = 500;
+    private static final int SHARE_POLL_MILLIS = 500;
 
-enum Action {
+    enum Action {
         INIT,
         TOKEN,
         JOIN,
         LIST,
-        REVOKE, SHARE_KEY;
+        REVOKE,
+        SHARE_KEY;
 
-@Override
-public String toString() {
-return name().toLowerCase(Locale.ROOT).replace('_', '-');
-}
-}
+        @Override
+        public String toString() {
+            return name().toLowerCase(Locale.ROOT).replace('_', '-');
+        }
+    }
 
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
@@ -142,7 +143,7 @@ return name().toLowerCase(Locale.ROOT).replace('_', '-');
                 case JOIN -> join();
                 case LIST -> list();
                 case REVOKE -> revoke();
-case SHARE_KEY -> shareKey();
+                case SHARE_KEY -> shareKey();
             }
         } catch (IdentityException e) {
             throw NodeMembership.toCommandFailure(e);
@@ -161,31 +162,37 @@ case SHARE_KEY -> shareKey();
     }
 
     private void shareKey() throws InterruptedException {
-IdentityClient client = identityClient();
-ShareCaKeyReply progress = client.shareKey();
-if (progress.getPendingCount() > 0) {
-note("Copying the CA key to every coordinator ...");
-}
-for (int i = 0; i < SHARE_POLLS && progress.getPendingCount() > 0; i++) {
-Thread.sleep(SHARE_POLL_MILLIS);
-progress = client.shareKey();
-}
-if (progress.getPendingCount() > 0) {
-throw new CommandFailure(ExitCode.FAILED, describePending(progress));
-}
-List<String> holders = progress.getHoldersList();
-output.print(out(), () -> Json.object("holders", holders),
-() -> "Every coordinator has the CA key: %s. Those that join later get it too.".formatted(String.join(", ", holders)));
-}
+        IdentityClient client = identityClient();
+        ShareCaKeyReply progress = client.shareKey();
+        if (progress.getPendingCount() > 0) {
+            note("Copying the CA key to every coordinator ...");
+        }
+        for (int i = 0; i < SHARE_POLLS && progress.getPendingCount() > 0; i++) {
+            Thread.sleep(SHARE_POLL_MILLIS);
+            progress = client.shareKey();
+        }
+        if (progress.getPendingCount() > 0) {
+            throw new CommandFailure(ExitCode.FAILED, describePending(progress));
+        }
+        List<String> holders = progress.getHoldersList();
+        output.print(
+                out(),
+                () -> Json.object("holders", holders),
+                () ->
+                        "Every coordinator has the CA key: %s. Those that join later get it too."
+                                .formatted(String.join(", ", holders)));
+    }
 
-private static String describePending(ShareCaKeyReply progress) {
-return progress.getHoldersCount() == 0
-? "Sharing is on, but no coordinator offers the CA key. Start and upgrade every coordinator. If the first one is lost, put your copy of tls/authority.pem in another's data folder, and restart that one."
-: "Sharing is on, but the CA key has not reached %s. It is copied as soon as they run this release and can reach %s; see 'sahkar coordinator status' and their logs."
-.formatted(String.join(", ", progress.getPendingList()), String.join(" or ", progress.getHoldersList()));
-}
+    private static String describePending(ShareCaKeyReply progress) {
+        return progress.getHoldersCount() == 0
+                ? "Sharing is on, but no coordinator offers the CA key. Start and upgrade every coordinator. If the first one is lost, put your copy of tls/authority.pem in another's data folder, and restart that one."
+                : "Sharing is on, but the CA key has not reached %s. It is copied as soon as they run this release and can reach %s; see 'sahkar coordinator status' and their logs."
+                        .formatted(
+                                String.join(", ", progress.getPendingList()),
+                                String.join(" or ", progress.getHoldersList()));
+    }
 
-private void init() throws IdentityException {
+    private void init() throws IdentityException {
         String nodeId = nodeId(Role.COORDINATOR);
         NodeFolder folder =
                 CaBootstrap.create(
@@ -227,6 +234,10 @@ private void init() throws IdentityException {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "The token is for a worker: start it with 'sahkar worker --join'.");
+        }
+        if (!pool.usesDefaultAddresses()) {
+            joinToken =
+                    joinToken.preferring(pool.addresses().stream().map(Object::toString).toList());
         }
         NodeFolder folder = NodeFolder.in(data.createFolder(joinToken.role().word()));
         Credentials credentials =

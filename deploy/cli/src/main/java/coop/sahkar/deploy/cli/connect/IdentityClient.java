@@ -121,15 +121,17 @@ public record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembersh
     }
 
     /** Turns on the replication of the CA key, and returns its progress. */
-public ShareCaKeyReply shareKey() {
-return call(CaKeyGrpc::newBlockingStub, stub -> stub.share(ShareCaKeyRequest.getDefaultInstance()));
-}
+    public ShareCaKeyReply shareKey() {
+        return call(
+                CaKeyGrpc::newBlockingStub,
+                stub -> stub.share(ShareCaKeyRequest.getDefaultInstance()));
+    }
 
-private <A> A call(Function<IdentityGrpc.IdentityBlockingStub, A> rpc) {
-return call(IdentityGrpc::newBlockingStub, rpc);
-}
+    private <A> A call(Function<IdentityGrpc.IdentityBlockingStub, A> rpc) {
+        return call(IdentityGrpc::newBlockingStub, rpc);
+    }
 
-private <S extends AbstractStub<S>, A> A call(Function<Channel, S> stubs, Function<S, A> rpc) {
+    private <S extends AbstractStub<S>, A> A call(Function<Channel, S> stubs, Function<S, A> rpc) {
         return PoolCalls.callFirst(
                 coordinators,
                 identity.transport(),
@@ -137,8 +139,11 @@ private <S extends AbstractStub<S>, A> A call(Function<Channel, S> stubs, Functi
                         rpc.apply(
                                 stubs.apply(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
-                (address, status) -> status.getCode() == Status.Code.UNIMPLEMENTED ? "The coordinator at %s runs an older release; upgrade it first.".formatted(address) :
-                        "The coordinator at %s rejected the request: %s."
-                                .formatted(address, SpokenStatus.of(status)));
+                (address, status) ->
+                        status.getCode() == Status.Code.UNIMPLEMENTED
+                                ? "The coordinator at %s runs an older release; upgrade it first."
+                                        .formatted(address)
+                                : "The coordinator at %s rejected the request: %s."
+                                        .formatted(address, SpokenStatus.of(status)));
     }
 }

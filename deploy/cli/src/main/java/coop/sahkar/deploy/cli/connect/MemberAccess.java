@@ -3,7 +3,9 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.CoordinatorStatus;
 import coop.sahkar.proto.v1.PoolStatus;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.UnaryOperator;
 
@@ -21,9 +23,23 @@ public record MemberAccess(PoolOptions pool, String key) {
         }
     }
 
-    /** Fetches the status; it is anonymized if this machine has no valid key or certificate. */
+    /**
+     * Fetches the status; it is anonymized if this machine has no valid key or certificate. The
+     * saved account learns of new coordinators from it.
+     */
     public PoolStatus status() {
         PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport(), key);
+        if (status.getCoordinatorsCount() > 1) {
+            List<String> gateways =
+                    status.getCoordinatorsList().stream()
+                            .map(CoordinatorStatus::getGateway)
+                            .filter(gateway -> !gateway.isEmpty())
+                            .toList();
+            pool.savedAccount()
+                    .filter(account ->
+                            !account.pin().isEmpty() && account.pin().equals(pool.caPin()))
+                    .ifPresent(account -> account.addCoordinators(gateways));
+        }
         Optional<Transport> node = status.getAnonymized() ? pool.nodeTransport() : Optional.empty();
         try {
             return node.map(transport -> PoolCalls.status(pool.addresses(), transport))

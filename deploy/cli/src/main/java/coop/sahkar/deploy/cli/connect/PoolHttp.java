@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
+import com.google.common.net.InetAddresses;
 import coop.sahkar.base.http.WebClient;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -14,7 +15,9 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.net.ConnectException;
 import java.net.HttpURLConnection;
+import java.net.InetAddress;
 import java.net.URI;
+import java.net.UnknownHostException;
 import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
@@ -31,6 +34,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
@@ -49,12 +54,14 @@ public final class PoolHttp {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(60);
     private static final int MAX_RESPONSE_BYTES = 1 << 20;
     private static final int TOKEN_ATTEMPTS = 3;
+    private static final int MAX_ADDRESSES_PER_NAME = 6;
     private static final JsonMapper MAPPER = new JsonMapper();
     private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
 
     private final List<String> addresses;
     private final UnaryOperator<String> keys;
     private final @Nullable SSLContext tls;
+    private final boolean pinned;
     private final BiFunction<String, IOException, String> diagnosis;
 
     /** The pool's error response; the cause of the {@link CommandFailure} that reports it. */
@@ -77,11 +84,13 @@ public final class PoolHttp {
             List<String> addresses,
             UnaryOperator<String> keys,
             @Nullable SSLContext tls,
+            boolean pinned,
             BiFunction<String, IOException, String> diagnosis) {
 
         this.addresses = addresses;
         this.keys = keys;
         this.tls = tls;
+        this.pinned = pinned;
         this.diagnosis = diagnosis;
     }
 
@@ -93,17 +102,18 @@ public final class PoolHttp {
      */
     public static PoolHttp pinned(String pin, List<String> addresses, UnaryOperator<String> keys) {
         if (pin.isEmpty()) {
-            return new PoolHttp(addresses, keys, null, PoolHttp::describe);
+            return new PoolHttp(addresses, keys, null, false, PoolHttp::describe);
         }
         SSLContext context =
                 contextTrusting(InvitationLink.trustManager(pin, System::currentTimeMillis));
-        return new PoolHttp(addresses, keys, NodeAlpnContext.wrap(context), PoolHttp::describe);
+        return new PoolHttp(
+                addresses, keys, NodeAlpnContext.wrap(context), true, PoolHttp::describe);
     }
 
     /** Trusts the public certificate authorities and verifies the host name, as a browser does. */
     public static PoolHttp publiclyTrusted(List<String> addresses, UnaryOperator<String> keys) {
         SSLContext context = PoolOptions.publicTrust().sslContext();
-        return new PoolHttp(addresses, keys, context, PoolHttp::describe);
+        return new PoolHttp(addresses, keys, context, false, PoolHttp::describe);
     }
 
     static String pinOf(Path caFile) {
@@ -122,12 +132,12 @@ public final class PoolHttp {
 
     /** Returns a copy that explains a failed connection to an address in another way. */
     public PoolHttp withDiagnosis(BiFunction<String, IOException, String> other) {
-        return new PoolHttp(addresses, keys, tls, other);
+        return new PoolHttp(addresses, keys, tls, pinned, other);
     }
 
     /** Returns a copy that sends this API key. */
     public PoolHttp withKey(String key) {
-        return new PoolHttp(addresses, _ -> key, tls, diagnosis);
+        return new PoolHttp(addresses, _ -> key, tls, pinned, diagnosis);
     }
 
     private static SSLContext contextTrusting(TrustManager trust) {
@@ -181,10 +191,8 @@ public final class PoolHttp {
                 try {
                     return read(
                             address,
-                            web.httpClient()
-                                    .send(
-                                            request(web, address, method, path, body),
-                                            BodyHandlers.ofInputStream()));
+                            sendToAnyServer(
+                                    web, address, request(web, address, method, path, body)));
                 } catch (IOException e) {
                     last = e;
                     problems.append(diagnosis.apply(address, e)).append(' ');
@@ -198,6 +206,52 @@ public final class PoolHttp {
             throw new CommandFailure(ExitCode.INTERRUPTED, "Interrupted.", e);
         }
         throw new CommandFailure(ExitCode.UNREACHABLE, problems.toString().strip(), last);
+    }
+
+    /**
+     * The JDK connects only to a name's first address, but a pool's name has one for each
+     * coordinator. A pinned CA verifies the others without the name.
+     */
+    private HttpResponse<InputStream> sendToAnyServer(
+            WebClient web, String address, HttpRequest request)
+            throws IOException, InterruptedException {
+        try {
+            return web.httpClient().send(request, BodyHandlers.ofInputStream());
+        } catch (ConnectException | HttpConnectTimeoutException unreachable) {
+            boolean direct = pinned && EnvProxySelector.ofPool(address).isEmpty();
+            for (URI other : direct ? otherServers(request.uri()) : List.<URI>of()) {
+                try {
+                    return web.httpClient()
+                            .send(
+                                    HttpRequest.newBuilder(request, (_, _) -> true)
+                                            .uri(other)
+                                            .build(),
+                                    BodyHandlers.ofInputStream());
+                } catch (IOException e) {
+                    if (!failedBeforeSending(e)) {
+                        throw e;
+                    }
+                }
+            }
+            throw unreachable;
+        }
+    }
+
+    private static List<URI> otherServers(URI url) {
+        try {
+            return Stream.of(InetAddress.getAllByName(url.getHost()))
+                    .limit(MAX_ADDRESSES_PER_NAME)
+                    .skip(1)
+                    .map(server ->
+                            url.toString()
+                                    .replaceFirst(
+                                            "//" + Pattern.quote(url.getHost()),
+                                            "//" + InetAddresses.toUriString(server)))
+                    .map(URI::create)
+                    .toList();
+        } catch (UnknownHostException _) {
+            return List.of();
+        }
     }
 
     private static boolean failedBeforeSending(IOException e) {

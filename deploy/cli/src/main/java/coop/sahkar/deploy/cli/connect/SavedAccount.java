@@ -13,6 +13,9 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The account that {@code sahkar join} saved, which other commands use by default. Its folder holds
@@ -28,6 +31,8 @@ public record SavedAccount(
         Path folder, String name, String key, List<String> coordinators, String pin) {
     public static final String FOLDER = "account";
 
+    private static final Logger LOG = LoggerFactory.getLogger(SavedAccount.class);
+    private static final int MAX_COORDINATORS = 16;
     private static final String FILE = "account.properties";
     private static final String CA_FILE = "ca.pem";
 
@@ -92,6 +97,23 @@ public record SavedAccount(
         StringWriter text = new StringWriter();
         saved.store(text, "Written by 'sahkar join'. Delete this folder to sign out.");
         PrivateFiles.write(folder.resolve(FILE), text.toString().getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Saves any new addresses, so that commands outlast the coordinators known at sign-up. */
+    void addCoordinators(List<String> current) {
+        if (coordinators.containsAll(current)) {
+            return;
+        }
+        List<String> all =
+                Stream.concat(current.stream(), coordinators.stream())
+                        .distinct()
+                        .limit(MAX_COORDINATORS)
+                        .toList();
+        try {
+            new SavedAccount(folder, name, key, all, pin).save();
+        } catch (IOException e) {
+            LOG.debug("the new coordinators' addresses were not saved", e);
+        }
     }
 
     /** The pool's CA certificate; empty for a pool without TLS. */

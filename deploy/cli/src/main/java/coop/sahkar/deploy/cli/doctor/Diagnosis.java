@@ -190,6 +190,7 @@ public final class Diagnosis {
                     Map.of("blocks", blocks.spans(), "model", blocks.modelName()));
         }
         pool.getWorkersList().forEach(worker -> checkWorker(worker, models));
+        findings.addAll(RedundancyCheck.of(pool, snapshot.coordinators()));
     }
 
     private static Finding unservedFinding(ModelCoverage model, Layers blocks, boolean outage) {

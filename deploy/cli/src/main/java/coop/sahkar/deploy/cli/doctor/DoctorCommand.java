@@ -53,7 +53,7 @@ import picocli.CommandLine.Option;
         description = {
             "Diagnose this machine and its pool, and suggest fixes.",
             "",
-            "Checks disks, clocks, certificates, memory, versions, backups, recent restores, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
+            "Checks disks, clocks, certificates, memory, versions, backups, recent restores, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. With several coordinators, names what still depends on one of them. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
             ""
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
@@ -225,6 +225,7 @@ public final class DoctorCommand extends Subcommand {
         } else {
             PublicAddress name = new PublicAddressConverter().convert(status.getPublicAddress());
             check.checkPublic(name, status.getGatewaysList());
+            check.checkRedundancy(name, status.getCoordinatorsCount());
         }
         return Optional.of(check);
     }

@@ -119,6 +119,50 @@ public enum FindingType {
     COPY_UNPUBLISHED(
             "The coordinator has a copy of {model} ({copy_bytes}), which is not published",
             "on its machine: sahkar publish {model}, or sahkar models discard {model}"),
+    ONE_COORDINATOR(
+            Scope.POOL,
+            "The pool has one coordinator: if it fails, the pool stops",
+            "add two on other machines; sahkar coordinator join --help shows how"),
+    SINGLE_FAILURE_LOSES_QUORUM(
+            Scope.POOL,
+            "The pool has two coordinators: if either fails, the other has no majority",
+            "add a third on another machine; sahkar coordinator join --help shows how"),
+    SINGLE_HOST(
+            Scope.POOL,
+            "Coordinators {coordinators} are all at {host}: if it fails, no majority remains",
+            "join a coordinator on another machine, then: sahkar coordinator remove {coordinator}"),
+    SINGLE_CA_KEY(
+            Scope.POOL,
+            "The CA key is only on {coordinators}: without it, no machine can join and no certificate is renewed",
+            "on any coordinator's machine: sahkar identity share-key"),
+    CA_KEY_MISSING(
+            Scope.POOL,
+            "No coordinator has the CA key, so no machine can join and no certificate is renewed",
+            "put your copy of tls/authority.pem in a coordinator's data folder, restart it, and run: sahkar identity share-key"),
+    SINGLE_OPTION(
+            Scope.POOL,
+            "The pool depends on {coordinators} for {purpose}",
+            "restart {others} with {option}"),
+    SINGLE_MODEL_COPY(
+            Scope.POOL,
+            "Only coordinator {coordinator} has a complete copy of {model}, from which new workers download it",
+            "wait while another copies it; if sahkar models there reports a lack of space, restart it with {copy_bytes} more --model-disk"),
+    SINGLE_LINK_ADDRESS(
+            Scope.POOL,
+            "The pool has no public name, so each invitation link and install command depends on one coordinator",
+            "give a DNS name the address of every coordinator, and restart each with --public NAME; or make new links after a failure"),
+    PUBLIC_NAME_MISSING(
+            Scope.POOL,
+            "The public name {name} is not set on {coordinators}",
+            "restart {coordinators} with --public {name}"),
+    PUBLIC_NAME_ADVERTISED(
+            Scope.POOL,
+            "Coordinator {coordinator} has no address but the shared name {name}, which may lead its workers and peers to another coordinator",
+            "restart {coordinator} with --advertise HOST:PORT, an address of its own"),
+    SINGLE_DNS_ADDRESS(
+            Scope.NETWORK,
+            "{name} leads to one server ({address}), although the pool has {count} coordinators: if it fails, browsers, invitation links and installers fail",
+            "give --public a DNS name with an A or AAAA record for each coordinator; ignore this if the address is a redundant load balancer's"),
     PUBLIC_NAME_UNRESOLVED(
             Scope.NETWORK,
             "The public name {name} does not resolve on this machine",

@@ -102,6 +102,37 @@ final class PublicAddressCheck {
         }
     }
 
+    /** Checks that the name leads to several servers. An A and an AAAA record count as one. */
+    void checkRedundancy(PublicAddress name, int coordinators) {
+        if (coordinators < 2) {
+            return;
+        }
+        try {
+            List<InetAddress> addresses = network.resolve(name.host()).stream().distinct().toList();
+            long ipv6 = addresses.stream().filter(Inet6Address.class::isInstance).count();
+            if (Math.max(ipv6, addresses.size() - ipv6) == 1) {
+                add(
+                        Urgency.SOON,
+                        FindingType.SINGLE_DNS_ADDRESS,
+                        Map.of(
+                                "name",
+                                name.host(),
+                                "address",
+                                list(addresses),
+                                "count",
+                                coordinators));
+            }
+        } catch (UnknownHostException _) {
+            notes.add(
+                    "Not checked: whether %s leads to several coordinators."
+                            .formatted(name.host()));
+        }
+    }
+
+    private static String list(List<InetAddress> addresses) {
+        return addresses.stream().map(NetUtil::toAddressString).collect(Collectors.joining(", "));
+    }
+
     private void checkReachability(PublicAddress name, boolean responds) {
         ReachabilityVerdict verdict =
                 ReachabilityVerdict.of(
@@ -136,14 +167,10 @@ final class PublicAddressCheck {
             return List.of();
         }
         if (addresses.stream().allMatch(PublicAddressCheck::isPrivate)) {
-            String listed =
-                    addresses.stream()
-                            .map(NetUtil::toAddressString)
-                            .collect(Collectors.joining(", "));
             add(
                     Urgency.LATER,
                     FindingType.PUBLIC_NAME_PRIVATE,
-                    Map.of("name", name.host(), "address", listed));
+                    Map.of("name", name.host(), "address", list(addresses)));
         }
         return addresses;
     }

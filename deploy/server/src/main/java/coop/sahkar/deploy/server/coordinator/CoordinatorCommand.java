@@ -14,6 +14,7 @@ import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.v1.GroupMember;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
@@ -157,7 +158,11 @@ public final class CoordinatorCommand extends Subcommand {
             String newId = DEFAULT_ID + "-" + HexFormat.of().formatHex(suffix);
             try {
                 CoordinatorAddress gateway = CoordinatorAddressParser.resolve(seedAddress);
-                runner.join(token.token(), newId, this::note);
+                JoinToken given = token.token();
+                runner.join(
+                        given == null ? null : given.preferring(List.of(gateway.toString())),
+                        newId,
+                        this::note);
                 if (!NodeMembership.load(runner.dataPath()).hasCertificate()
                         && (CoordinatorAddressParser.isHttps(seedAddress)
                                 || AddressProbe.probe(gateway, runner.time())

@@ -19,6 +19,7 @@ import coop.sahkar.coordinator.copies.ModelCopies;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.alerts.AlertLoop;
 import coop.sahkar.coordinator.gateway.alerts.Webhook;
+import coop.sahkar.coordinator.gateway.core.CertificateSource;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayException;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
@@ -47,6 +48,7 @@ import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.v1.CoordinatorFeature;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.net.URI;
@@ -412,8 +414,7 @@ public final class CoordinatorRunner {
             tools.onGatewayStarted(
                     new Endpoint(endpoint.host(), gateway.port()),
                     Endpoint.parse(advertisedAddress).host());
-            coordinator.announce(
-                    advertisedAddress, bound.isAdvertisedExplicitly(), SavedSettings.read(folder));
+            announce(coordinator, bound, gatewayOptions);
             startBackups(lifetime, coordinator);
             startUpkeep(lifetime, coordinator, gateway, gatewayOptions, bound, tools);
             home.ifPresent(HomeMachine::start);
@@ -514,8 +515,35 @@ public final class CoordinatorRunner {
         };
     }
 
+    private void announce(Coordinator coordinator, GatewayEndpoints bound, GatewayOptions options) {
+        Map.of(
+                        CoordinatorFeature.COORDINATOR_FEATURE_PUBLIC_CERTIFICATE,
+                        !(options.certificateSource() instanceof CertificateSource.PoolCa),
+                        CoordinatorFeature.COORDINATOR_FEATURE_WEBHOOK,
+                        webhook != null,
+                        CoordinatorFeature.COORDINATOR_FEATURE_BACKUPS,
+                        writesBackups(),
+                        CoordinatorFeature.COORDINATOR_FEATURE_BACKUP_COMMAND,
+                        writesBackups() && !backupCommand.isBlank(),
+                        CoordinatorFeature.COORDINATOR_FEATURE_PUBLISH_FROM,
+                        !publishFrom.isEmpty())
+                .forEach((feature, enabled) -> {
+                    if (enabled) {
+                        coordinator.features().add(feature);
+                    }
+                });
+        coordinator.announce(
+                bound.advertised().getFirst(),
+                bound.isAdvertisedExplicitly(),
+                SavedSettings.read(dataPath()));
+    }
+
+    private boolean writesBackups() {
+        return backup == null || !backup.toString().equalsIgnoreCase("off");
+    }
+
     private void startBackups(ResourceScope lifetime, Coordinator coordinator) {
-        if (backup != null && backup.toString().equalsIgnoreCase("off")) {
+        if (!writesBackups()) {
             return;
         }
         BackupStore store = new BackupStore(backupFolder());
