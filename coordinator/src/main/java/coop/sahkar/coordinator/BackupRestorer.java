@@ -24,6 +24,7 @@ import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.record.Segment;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
@@ -31,7 +32,6 @@ import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Map;
@@ -81,7 +81,7 @@ public final class BackupRestorer {
             FileTrees.delete(staging);
             Restored restored = populateOrCleanUp(staging, id, backup, files, time);
             Files.deleteIfExists(target);
-            Files.move(staging, target, StandardCopyOption.ATOMIC_MOVE);
+            DurableFiles.rename(staging, target);
             return restored;
         } catch (IOException e) {
             throw new CoordinatorException(

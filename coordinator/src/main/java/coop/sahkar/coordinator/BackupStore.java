@@ -6,10 +6,10 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentSource;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -70,7 +70,7 @@ public final class BackupStore {
      * segments replaces only the previous such backup, since older complete ones may have them.
      */
     Saved save(PoolBackup backup, SegmentSource segments) throws IOException {
-        Files.createDirectories(directory);
+        DurableFiles.createDirectories(directory);
         Path latest = directory.resolve(INCOMPLETE_FILE);
         freeSpace(
                 backup.estimatedBytes(),
@@ -81,7 +81,7 @@ public final class BackupStore {
         }
         Path file =
                 directory.resolve(BackupFiles.name(Instant.ofEpochMilli(backup.madeAtMillis())));
-        Files.move(latest, file, StandardCopyOption.ATOMIC_MOVE);
+        DurableFiles.rename(latest, file);
         List<Path> backups =
                 BackupFiles.list(directory).stream().filter(other -> !other.equals(file)).toList();
         for (Path old : backups.subList(0, Math.max(0, backups.size() - MAX_BACKUPS + 1))) {

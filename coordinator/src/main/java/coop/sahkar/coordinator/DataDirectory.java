@@ -2,6 +2,7 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.base.datafolder.Identity;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
@@ -26,7 +27,7 @@ final class DataDirectory implements AutoCloseable {
 
     /** The files that may exist before the first start. */
     private static final String OWN_FILES =
-            "lock|identity.*|surroundings.*|tls|home|public-address|certificate-options.*";
+            "lock|identity.*|surroundings.*|tls|(home|public-address)(\\.partial)?|certificate-options.*";
 
     private final Path path;
     private final FileChannel lockChannel;
@@ -47,7 +48,7 @@ final class DataDirectory implements AutoCloseable {
      */
     static DataDirectory open(Path path, String id, Supplier<Identity> newIdentity) {
         try {
-            Files.createDirectories(path);
+            DurableFiles.createDirectories(path);
             rejectForeignFiles(path);
             FileChannel lockChannel =
                     FileChannel.open(

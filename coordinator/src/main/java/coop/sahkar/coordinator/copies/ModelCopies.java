@@ -15,6 +15,7 @@ import coop.sahkar.model.store.publish.PublishOptions;
 import coop.sahkar.model.store.publish.ServedCopy;
 import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.ModelCopy;
 import java.io.IOException;
@@ -361,7 +362,7 @@ public final class ModelCopies implements AutoCloseable {
                 new StoredCopy(folder.resolve(other.id())).delete();
             }
         }
-        long free = Files.getFileStore(Files.createDirectories(folder)).getUsableSpace();
+        long free = Files.getFileStore(DurableFiles.createDirectories(folder)).getUsableSpace();
         if (bytes > free - RESERVED_BYTES) {
             throw new IOException(
                     "it takes %s, and the coordinator's disk has %s to spare"

@@ -5,6 +5,7 @@ import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentFile;
 import coop.sahkar.governance.record.SegmentSource;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.record.Merkle;
 import java.io.FileInputStream;
 import java.io.FileNotFoundException;
@@ -72,8 +73,9 @@ public final class SegmentStore implements SegmentSource {
             Files.createDirectories(directory);
             AtomicFiles.write(path(file.segment()), file.bytes());
         }
-        AtomicFiles.syncDirectory(directory);
-        AtomicFiles.syncDirectory(directory.resolve(".."));
+        // Also for an existing file, whose writer may have been killed before it synced the names.
+        DurableFiles.syncName(path(file.segment()));
+        DurableFiles.syncName(directory);
     }
 
     /** Writes the segment that a transition has sealed, if it has sealed one. */

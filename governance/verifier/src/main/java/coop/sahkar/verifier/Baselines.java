@@ -1,5 +1,6 @@
 package coop.sahkar.verifier;
 
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.record.Merkle;
 import coop.sahkar.proto.tls.PrivateFiles;
@@ -135,7 +136,7 @@ public final class Baselines {
         if (consistent) {
             archive(folder.resolve(poolId + CONFLICT));
         }
-        Files.move(staged, file, StandardCopyOption.ATOMIC_MOVE);
+        DurableFiles.rename(staged, file);
     }
 
     /**
@@ -149,7 +150,7 @@ public final class Baselines {
             Path target = folder.resolve(checkpoint.poolId() + CURRENT);
             archive(folder.resolve(conflict.getFileName().toString().replace(CONFLICT, CURRENT)));
             archive(target);
-            Files.move(conflict, target);
+            DurableFiles.rename(conflict, target);
             accepted.add(checkpoint);
         }
         return accepted;

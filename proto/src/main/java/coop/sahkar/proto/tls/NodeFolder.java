@@ -1,6 +1,7 @@
 package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -102,11 +103,10 @@ public final class NodeFolder {
         try {
             PrivateFiles.folder(folder);
             if (!hasStrictCertificateOf(credentials.authority())) {
-                Files.writeString(publicCertificate(), Pem.encode(credentials.authority()));
+                writePublic(publicCertificate(), Pem.encode(credentials.authority()));
             }
             if (!coordinators.isEmpty()) {
-                Files.writeString(
-                        folder.resolve("coordinators"), String.join("\n", coordinators) + "\n");
+                writePublic(folder.resolve("coordinators"), String.join("\n", coordinators) + "\n");
             }
             credentials.write(folder.resolve(CREDENTIALS));
         } catch (IOException | GeneralSecurityException e) {
@@ -118,12 +118,16 @@ public final class NodeFolder {
     public void publish(CertificateAuthority authority) throws IdentityException {
         try {
             if (!hasStrictCertificateOf(authority.certificate())) {
-                Files.writeString(
-                        publicCertificate(), Pem.encode(authority.certificateForClients()));
+                writePublic(publicCertificate(), Pem.encode(authority.certificateForClients()));
             }
         } catch (IOException | GeneralSecurityException e) {
             throw unusable(publicCertificate(), e);
         }
+    }
+
+    private static void writePublic(Path file, String text) throws IOException {
+        Path partial = file.resolveSibling(file.getFileName() + ".partial");
+        DurableFiles.rename(Files.writeString(partial, text), file);
     }
 
     private boolean hasStrictCertificateOf(X509Certificate authority) {

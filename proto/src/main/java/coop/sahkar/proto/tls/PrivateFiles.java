@@ -1,14 +1,11 @@
 package coop.sahkar.proto.tls;
 
 import coop.sahkar.proto.Internal;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.FileSystems;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.AclEntry;
 import java.nio.file.attribute.AclEntryFlag;
 import java.nio.file.attribute.AclEntryPermission;
@@ -20,7 +17,7 @@ import java.nio.file.attribute.UserPrincipal;
 import java.util.List;
 import java.util.Set;
 
-/** Files that only their owner can read, written atomically. */
+/** Files that only their owner can read, written atomically and durably. */
 @Internal
 public final class PrivateFiles {
     private static final int MAX_BYTES = 64 * 1024;
@@ -32,7 +29,7 @@ public final class PrivateFiles {
     /** Creates an owner-only directory if it does not exist. */
     public static void folder(Path folder) throws IOException {
         if (!Files.isDirectory(folder)) {
-            Files.createDirectories(folder, mode("rwx------"));
+            DurableFiles.createDirectories(folder, mode("rwx------"));
             restrictAcl(folder);
         }
     }
@@ -43,18 +40,13 @@ public final class PrivateFiles {
         Files.deleteIfExists(partial);
         Files.createFile(partial, mode("rw-------"));
         restrictAcl(partial);
-        try (FileChannel channel = FileChannel.open(partial, StandardOpenOption.WRITE)) {
-            ByteBuffer buffer = ByteBuffer.wrap(content);
-            while (buffer.hasRemaining()) {
-                channel.write(buffer);
-            }
-            channel.force(true);
+        try {
+            DurableFiles.rename(Files.write(partial, content), file);
         } catch (IOException e) {
             Files.deleteIfExists(
                     partial); // on a full disk, the partial file would use up the remaining space
             throw e;
         }
-        Files.move(partial, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
     /** Reads a file of at most 64 KiB. */

@@ -18,7 +18,10 @@ import org.slf4j.LoggerFactory;
 @Internal
 public final class Renewal implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Renewal.class);
-    private static final long MAX_PAUSE_MILLIS = TimeUnit.MINUTES.toMillis(5);
+
+    /** Short, because timers may stand still during a sleep in which the certificate expires. */
+    private static final long MAX_PAUSE_MILLIS = 15_000;
+
     private static final long MIN_PAUSE_MILLIS = 1_000;
     private static final long MAX_BACKOFF_MILLIS = TimeUnit.MINUTES.toMillis(1);
 

@@ -43,8 +43,15 @@ public final class CaBootstrap {
         }
         try {
             NodeName name = NodeName.of(coop, Role.COORDINATOR, id, folder.key().open());
-            CertificateAuthority authority = CertificateAuthority.create(coop, nowMillis, random);
-            folder.keep(authority);
+            // An interrupted attempt may have saved the CA already.
+            CertificateAuthority authority =
+                    folder.authority(random)
+                            .filter(saved -> saved.coop().equals(coop))
+                            .orElse(null);
+            if (authority == null) {
+                authority = CertificateAuthority.create(coop, nowMillis, random);
+                folder.keep(authority);
+            }
             folder.shareAuthority();
             folder.keep(issue(authority, name, hosts, nowMillis), List.of());
             return folder;

@@ -1,18 +1,14 @@
 package coop.sahkar.base.files;
 
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.BufferedOutputStream;
-import java.io.File;
 import java.io.IOException;
 import java.io.OutputStream;
-import java.nio.channels.Channels;
-import java.nio.channels.FileChannel;
-import java.nio.file.AtomicMoveNotSupportedException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 
-/** Writes files atomically, even if the process, the machine or the disk fails. */
+/** Replaces files atomically and durably, even if the process, the machine or the disk fails. */
 public final class AtomicFiles {
     private AtomicFiles() {}
 
@@ -36,47 +32,24 @@ public final class AtomicFiles {
                 });
     }
 
+    /** Like {@link #write}, for text in UTF-8. */
+    public static void writeString(Path file, String text) throws IOException {
+        write(file, text.getBytes(StandardCharsets.UTF_8));
+    }
+
     /** Like {@link #write}, for content that need not fit into memory. */
     public static <T> T stream(Path file, Content<T> content) throws IOException {
-        T result;
         Path partial = file.resolveSibling(file.getFileName() + ".partial");
-        try (FileChannel channel =
-                FileChannel.open(
-                        partial,
-                        StandardOpenOption.CREATE,
-                        StandardOpenOption.TRUNCATE_EXISTING,
-                        StandardOpenOption.WRITE)) {
-            OutputStream out = new BufferedOutputStream(Channels.newOutputStream(channel));
-            result = content.writeTo(out);
-            out.flush();
-            channel.force(true);
+        try {
+            T result;
+            try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(partial))) {
+                result = content.writeTo(out);
+            }
+            DurableFiles.rename(partial, file);
+            return result;
         } catch (IOException | RuntimeException e) {
             Files.deleteIfExists(partial);
             throw e;
-        }
-        Files.move(
-                partial, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-        return result;
-    }
-
-    /**
-     * Renames a file over the target, atomically if the file system supports it. Does not sync the
-     * file to disk.
-     */
-    public static void rename(Path source, Path target) throws IOException {
-        try {
-            Files.move(source, target, StandardCopyOption.ATOMIC_MOVE);
-        } catch (AtomicMoveNotSupportedException e) {
-            Files.move(source, target, StandardCopyOption.REPLACE_EXISTING);
-        }
-    }
-
-    /** Makes the names in a directory survive a power loss. */
-    public static void syncDirectory(Path directory) throws IOException {
-        if (File.separatorChar == '/') { // Windows cannot open a directory.
-            try (FileChannel channel = FileChannel.open(directory)) {
-                channel.force(true);
-            }
         }
     }
 }

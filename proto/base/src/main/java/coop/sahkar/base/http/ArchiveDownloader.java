@@ -3,6 +3,7 @@ package coop.sahkar.base.http;
 import coop.sahkar.base.Backoff;
 import coop.sahkar.base.LlamaArchive;
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.web.EnvProxySelector;
@@ -19,7 +20,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.security.DigestOutputStream;
 import java.security.MessageDigest;
@@ -127,7 +127,7 @@ public final class ArchiveDownloader implements AutoCloseable {
             Files.delete(part);
             throw new IOException(url + " has the wrong checksum, and was discarded");
         }
-        return Files.move(part, file, StandardCopyOption.ATOMIC_MOVE);
+        return DurableFiles.rename(part, file);
     }
 
     private static String reason(IOException failure) {

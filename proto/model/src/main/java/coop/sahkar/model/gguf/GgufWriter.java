@@ -1,6 +1,6 @@
 package coop.sahkar.model.gguf;
 
-import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -61,9 +61,8 @@ public final class GgufWriter {
                             StandardOpenOption.TRUNCATE_EXISTING,
                             StandardOpenOption.WRITE)) {
                 new GgufWriter(layout, progress).write(channel, data);
-                channel.force(true);
             }
-            AtomicFiles.rename(partial, target);
+            DurableFiles.rename(partial, target);
         } finally {
             Files.deleteIfExists(partial);
         }

@@ -4,6 +4,7 @@ import coop.sahkar.base.LlamaArchive;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.worker.llama.DownloadedRelease;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
@@ -157,7 +158,7 @@ public final class LlamaInstaller {
                                 backend.startsWith("cuda")
                                         ? " To do without CUDA, press Ctrl-C, and put llama.backend=vulkan into the settings file."
                                         : ""));
-        if (Files.getFileStore(Files.createDirectories(release.root())).getUsableSpace()
+        if (Files.getFileStore(DurableFiles.createDirectories(release.root())).getUsableSpace()
                 < DISK_FACTOR * bytes) {
             throw new IOException(
                     "it needs %s of free space in %s"
@@ -178,6 +179,8 @@ public final class LlamaInstaller {
             for (Map.Entry<LlamaArchive, Path> file : files.entrySet()) {
                 ReleaseUnpacker.unpack(file.getKey(), file.getValue(), folder);
             }
+            DurableFiles.sync(folder);
+            DurableFiles.syncName(folder);
         } catch (IOException e) {
             discard(folder);
             throw e;

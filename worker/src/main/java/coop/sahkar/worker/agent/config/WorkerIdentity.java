@@ -1,13 +1,14 @@
 package coop.sahkar.worker.agent.config;
 
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
@@ -49,7 +50,7 @@ public final class WorkerIdentity implements AutoCloseable {
             Path directory, @Nullable String requestedId, RandomGenerator random)
             throws WorkerException {
         try {
-            Files.createDirectories(directory);
+            DurableFiles.createDirectories(directory);
             FileChannel lock = lock(directory);
             try {
                 String id = resolveId(directory, requestedId, random);
@@ -138,9 +139,7 @@ public final class WorkerIdentity implements AutoCloseable {
                 requestedId == null
                         ? generateId(random)
                         : validateId(requestedId, "\"%s\"".formatted(requestedId));
-        Path temporary = directory.resolve(ID_FILE + ".new");
-        Files.writeString(temporary, id + "\n");
-        Files.move(temporary, file, StandardCopyOption.REPLACE_EXISTING);
+        AtomicFiles.writeString(file, id + "\n");
         return id;
     }
 

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.control;
 
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
@@ -8,7 +9,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.Optional;
 
 /** The last checkpoint that a worker saw, and the evidence of an alarm, in its data directory. */
@@ -79,11 +79,7 @@ public record CheckpointFiles(Path directory) {
             return Optional.empty();
         }
         String id = Sha256.hexOf(PrivateFiles.read(file)).substring(0, ARCHIVE_ID_CHARS);
-        return Optional.of(
-                Files.move(
-                        file,
-                        directory.resolve(ALARM + "." + id),
-                        StandardCopyOption.REPLACE_EXISTING));
+        return Optional.of(DurableFiles.rename(file, directory.resolve(ALARM + "." + id)));
     }
 
     private String content(String name) throws IOException {

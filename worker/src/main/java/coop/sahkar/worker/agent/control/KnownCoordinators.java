@@ -1,9 +1,9 @@
 package coop.sahkar.worker.agent.control;
 
+import coop.sahkar.base.files.AtomicFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -69,9 +69,7 @@ public final class KnownCoordinators {
         }
         addresses = List.copyOf(coordinators);
         try {
-            Path temp = file.resolveSibling(FILE_NAME + ".new");
-            Files.writeString(temp, String.join("\n", addresses) + "\n");
-            Files.move(temp, file, StandardCopyOption.REPLACE_EXISTING);
+            AtomicFiles.writeString(file, String.join("\n", addresses) + "\n");
         } catch (IOException e) {
             LOG.warn("{} cannot be written: {}", file, e.toString());
         }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.worker.agent.host.BackendProbe.Outcome;
 import coop.sahkar.worker.llama.GpuBackend;
 import java.io.File;
@@ -183,7 +184,7 @@ final class BackendVerdicts {
                 String.join(
                         "\n", fingerprint(backend), "" + verdict.points(), verdict.result(), "");
         try {
-            Files.createDirectories(folder);
+            DurableFiles.createDirectories(folder);
             AtomicFiles.write(file(backend), text.getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
             LOG.warn("The verdict on {} cannot be saved: {}", backend.name(), e.toString());

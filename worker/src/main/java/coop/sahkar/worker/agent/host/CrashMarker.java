@@ -1,5 +1,7 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.base.files.AtomicFiles;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.worker.llama.GpuBackend;
 import java.io.File;
 import java.io.IOException;
@@ -53,9 +55,11 @@ public final class CrashMarker {
         // The two places where the JVM would write its report.
         String report = "hs_err_pid%d.log".formatted(ProcessHandle.current().pid());
         try {
-            Files.write(
+            // Durable, since a GPU driver can take the whole machine down.
+            AtomicFiles.writeString(
                     file,
-                    List.of(
+                    String.join(
+                            "\n",
                             backend.name(),
                             new File(report).getAbsolutePath(),
                             new File(System.getProperty("java.io.tmpdir"), report).getPath()));
@@ -67,7 +71,9 @@ public final class CrashMarker {
     /** Call when the load returns, or when a shutdown is requested. */
     public void delete() {
         try {
-            Files.deleteIfExists(file);
+            if (Files.deleteIfExists(file)) {
+                DurableFiles.syncName(file);
+            }
         } catch (IOException e) {
             LOG.warn(
                     "cannot remove {}, so the next start tests the GPU again: {}",

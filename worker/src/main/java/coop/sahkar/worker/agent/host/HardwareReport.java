@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -62,7 +63,9 @@ public final class HardwareReport implements AutoCloseable {
         if (!lines.equals(written)) {
             written = lines;
             try {
-                AtomicFiles.rename(Files.write(file.resolveSibling(FILE + ".new"), lines), file);
+                AtomicFiles.writeString(
+                        file,
+                        lines.stream().map(line -> line + "\n").collect(Collectors.joining()));
             } catch (IOException e) {
                 LOG.debug("the hardware report cannot be saved: {}", e.toString());
             }

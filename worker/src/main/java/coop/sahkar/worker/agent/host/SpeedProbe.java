@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.host;
 
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
@@ -16,9 +17,9 @@ import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -83,16 +84,14 @@ public final class SpeedProbe {
             cacheKey += library.gpus().stream().map(Gpu::name).toList() + " ";
         }
         if (Files.exists(cacheFile)) {
-            String text = Files.readString(cacheFile).strip();
+            String text = new String(Files.readAllBytes(cacheFile), StandardCharsets.UTF_8).strip();
             if (text.startsWith(cacheKey)
                     && text.substring(cacheKey.length()).matches("[0-9]{1,18}")) {
                 return Long.parseLong(text.substring(cacheKey.length()));
             }
         }
         long speed = measure(false).decodeBytesPerSecond();
-        Path temp = dataDir.resolve("speed.new");
-        Files.writeString(temp, cacheKey + speed + "\n");
-        Files.move(temp, cacheFile, StandardCopyOption.REPLACE_EXISTING);
+        AtomicFiles.writeString(cacheFile, cacheKey + speed + "\n");
         return speed;
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.admin;
 
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -13,10 +14,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerRequest;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -131,10 +129,8 @@ public final class LedgerCommand extends Subcommand {
         boolean json = file.toString().endsWith(".json");
         String text =
                 json ? Json.write(LedgerReport.fields(ledger)) + "\n" : LedgerReport.csv(ledger);
-        Path partial = file.resolveSibling(file.getFileName() + ".partial");
         try {
-            Files.writeString(partial, text, StandardCharsets.UTF_8);
-            Files.move(partial, file, StandardCopyOption.REPLACE_EXISTING);
+            AtomicFiles.writeString(file, text);
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

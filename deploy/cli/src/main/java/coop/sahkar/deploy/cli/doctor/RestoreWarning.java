@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -83,7 +84,7 @@ public final class RestoreWarning {
         Path file = data.resolve(ACKNOWLEDGED_FILE);
         try {
             Files.createDirectories(data);
-            Files.writeString(file, restore.getRestoredAtMillis() + "\n");
+            AtomicFiles.writeString(file, restore.getRestoredAtMillis() + "\n");
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -82,7 +83,7 @@ public final class DeviceKey {
             generator.initialize(new ECGenParameterSpec("secp256r1"));
             KeyPair pair = generator.generateKeyPair();
             SigningKey key = SigningKey.of(pair.getPublic());
-            Files.createDirectories(file.toAbsolutePath().resolveSibling(""));
+            DurableFiles.createDirectories(file.toAbsolutePath().resolveSibling(""));
             PrivateFiles.write(
                     file,
                     (key.encoded()

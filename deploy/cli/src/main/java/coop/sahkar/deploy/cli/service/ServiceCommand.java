@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.service;
 
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -16,6 +17,7 @@ import coop.sahkar.donor.service.LaunchAgent;
 import coop.sahkar.donor.service.ServiceManager;
 import coop.sahkar.donor.service.Systemd;
 import coop.sahkar.donor.service.WindowsStartup;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.worker.agent.WorkerDrain;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -173,8 +175,8 @@ public final class ServiceCommand extends Subcommand {
                                 Path.of(System.getProperty("java.home")),
                                 Path.of("").toAbsolutePath(),
                                 drainSeconds(wrapped) + STOP_GRACE_SECONDS));
-        Files.createDirectories(manager.file().getParent());
-        Files.writeString(manager.file(), definition);
+        DurableFiles.createDirectories(manager.file().resolveSibling(""));
+        AtomicFiles.writeString(manager.file(), definition);
         WorkerFolder folder = workerFolder(wrapped);
         for (CommandSpec mixin : wrapped.mixins().values()) {
             if (mixin.userObject() instanceof LimitOptions limits && Files.exists(folder.path())) {

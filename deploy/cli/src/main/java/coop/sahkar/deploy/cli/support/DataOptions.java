@@ -4,8 +4,8 @@ import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.XdgFolders;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
@@ -37,7 +37,7 @@ public final class DataOptions {
     public Path createFolder(String subfolder) {
         Path folder = path(subfolder);
         try {
-            return Files.createDirectories(folder);
+            return DurableFiles.createDirectories(folder);
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

@@ -1,12 +1,10 @@
 package coop.sahkar.deploy.server.demo;
 
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -116,10 +114,7 @@ public final class AotCacheRecorder implements AutoCloseable {
                 if (!Files.exists(written)) {
                     throw failure("No startup cache was written for '%s'".formatted(name), "demo");
                 }
-                try (FileChannel file = FileChannel.open(written, StandardOpenOption.WRITE)) {
-                    file.force(true); // Otherwise a power cut could leave a truncated cache.
-                }
-                Files.move(written, cacheFile(name), StandardCopyOption.ATOMIC_MOVE);
+                DurableFiles.rename(written, cacheFile(name));
             }
             deleteOldCaches();
         } catch (IOException e) {

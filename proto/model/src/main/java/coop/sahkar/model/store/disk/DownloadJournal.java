@@ -1,5 +1,6 @@
 package coop.sahkar.model.store.disk;
 
+import coop.sahkar.base.files.AtomicFiles;
 import java.io.BufferedWriter;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -9,12 +10,16 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * An append-only log of how many bytes of each piece of a partial file have been downloaded. The
- * data is hashed again on resume, so the journal needs no fsync.
+ * data is hashed again on resume, so appends need no fsync, and damaged lines are skipped.
  */
 final class DownloadJournal implements AutoCloseable {
+    private static final Pattern LINE = Pattern.compile("(\\d{1,9}) (\\d{1,18})");
+
     private final BufferedWriter writer;
 
     private DownloadJournal(BufferedWriter writer) {
@@ -26,12 +31,13 @@ final class DownloadJournal implements AutoCloseable {
         SortedMap<Integer, Long> recorded = new TreeMap<>();
         try {
             for (String line : Files.readAllLines(path, StandardCharsets.ISO_8859_1)) {
-                String[] fields = line.split(" ", 3);
-                if (fields.length == 2) {
-                    recorded.put(Integer.parseInt(fields[0]), Long.parseLong(fields[1]));
+                Matcher fields = LINE.matcher(line);
+                if (fields.matches()) {
+                    recorded.put(
+                            Integer.parseInt(fields.group(1)), Long.parseLong(fields.group(2)));
                 }
             }
-        } catch (NoSuchFileException | NumberFormatException e) {
+        } catch (NoSuchFileException e) {
             return recorded;
         }
         return recorded;
@@ -39,23 +45,19 @@ final class DownloadJournal implements AutoCloseable {
 
     /** Replaces the journal with one that holds the verified byte counts. */
     static DownloadJournal create(Path path, SortedMap<Integer, Long> verified) throws IOException {
-        DownloadJournal journal =
-                new DownloadJournal(
-                        Files.newBufferedWriter(
-                                path,
-                                StandardCharsets.ISO_8859_1,
-                                StandardOpenOption.CREATE,
-                                StandardOpenOption.TRUNCATE_EXISTING,
-                                StandardOpenOption.WRITE));
-        for (var entry : verified.entrySet()) {
-            journal.append(entry.getKey(), entry.getValue());
-        }
-        return journal;
+        StringBuilder lines = new StringBuilder();
+        verified.forEach((index, bytes) -> lines.append(line(index, bytes)));
+        AtomicFiles.writeString(path, lines.toString());
+        return new DownloadJournal(Files.newBufferedWriter(path, StandardOpenOption.APPEND));
+    }
+
+    private static String line(int index, long bytes) {
+        return index + " " + bytes + "\n";
     }
 
     /** Records that {@code bytes} bytes of piece {@code index} are downloaded. */
     synchronized void append(int index, long bytes) throws IOException {
-        writer.write(index + " " + bytes + "\n");
+        writer.write(line(index, bytes));
         writer.flush();
     }
 

@@ -1,12 +1,12 @@
 package coop.sahkar.model.store.disk;
 
-import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.Digests;
 import coop.sahkar.model.store.piece.FetchProgress;
 import coop.sahkar.model.store.piece.Piece;
 import coop.sahkar.model.store.piece.PieceTarget;
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -156,9 +156,8 @@ final class PartialFile implements AutoCloseable {
         } else {
             channel.truncate(layout.fileBytes());
         }
-        channel.force(true);
         close();
-        AtomicFiles.rename(paths.partial(), paths.file());
+        DurableFiles.rename(paths.partial(), paths.file());
         Files.deleteIfExists(paths.journal());
     }
 

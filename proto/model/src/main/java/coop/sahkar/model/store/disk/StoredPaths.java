@@ -1,9 +1,9 @@
 package coop.sahkar.model.store.disk;
 
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.SortedMap;
 
 /**
@@ -39,6 +39,6 @@ record StoredPaths(Path file, Path partial, Path journal, Path pieces, Path stam
     void reopen(SortedMap<Integer, Long> pieceBytes) throws IOException {
         Files.deleteIfExists(stamp);
         DownloadJournal.create(journal, pieceBytes).close();
-        Files.move(file, partial, StandardCopyOption.REPLACE_EXISTING);
+        DurableFiles.rename(file, partial);
     }
 }

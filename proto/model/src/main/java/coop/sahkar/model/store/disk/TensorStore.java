@@ -1,5 +1,6 @@
 package coop.sahkar.model.store.disk;
 
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.model.store.fetch.ParallelFetch;
 import coop.sahkar.model.store.fetch.PieceFetcher;
 import coop.sahkar.model.store.piece.Cancellation;
@@ -11,6 +12,7 @@ import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.piece.TensorCatalog;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -84,7 +86,7 @@ public final class TensorStore implements TensorCatalog {
     static TensorStore open(Path directory, long maxBytes, FileOpener opener, Time time)
             throws IOException {
         TensorStore store = new TensorStore(directory, maxBytes, opener, time);
-        Files.createDirectories(directory);
+        DurableFiles.createDirectories(directory);
         store.scan();
         return store;
     }
@@ -241,7 +243,7 @@ public final class TensorStore implements TensorCatalog {
         try {
             return PieceIndex.decode(Files.readString(paths.pieces()));
         } catch (IllegalArgumentException | CharacterCodingException e) {
-            LOG.warn("{} is damaged; its file is fetched again when it is needed", paths.pieces());
+            LOG.warn("{} is damaged; its file is verified again when it is needed", paths.pieces());
             return null;
         }
     }
@@ -550,12 +552,17 @@ public final class TensorStore implements TensorCatalog {
             Cancellation cancellation)
             throws IOException {
         String expected = PieceIndex.of(layout).encode();
-        Files.createDirectories(paths.file().toAbsolutePath().getParent());
-        if (!Files.exists(paths.pieces()) || !Files.readString(paths.pieces()).equals(expected)) {
-            paths.delete();
-            Files.writeString(paths.pieces(), expected);
-            Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
-            return false;
+        DurableFiles.createDirectories(paths.file().toAbsolutePath().resolveSibling(""));
+        PieceIndex stored = Files.exists(paths.pieces()) ? readIndex(paths) : null;
+        String found = stored == null ? "" : stored.encode();
+        if (!found.equals(expected)) {
+            if (expected.startsWith(found.strip())) {
+                // Only the index is lost or truncated: the checksums decide which pieces are kept.
+                Files.deleteIfExists(paths.stamp());
+            } else {
+                paths.delete();
+            }
+            AtomicFiles.writeString(paths.pieces(), expected);
         }
         Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
         return Files.exists(paths.file())

@@ -5,6 +5,7 @@ import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.TensorSummary;
 import coop.sahkar.model.gguf.ZeroRuns;
 import coop.sahkar.proto.Sha256;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
@@ -66,7 +67,7 @@ public final class ScanJournal {
         Path file = folder.resolve(checksum(identity) + SUFFIX);
         ScanJournal journal = new ScanJournal(file);
         try {
-            Files.createDirectories(folder);
+            DurableFiles.createDirectories(folder);
             if (Files.exists(file)) {
                 journal.decode(Files.readString(file, StandardCharsets.ISO_8859_1));
             } else {

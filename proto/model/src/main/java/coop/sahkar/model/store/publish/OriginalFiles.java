@@ -2,6 +2,7 @@ package coop.sahkar.model.store.publish;
 
 import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.model.store.disk.FileStamp;
+import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
@@ -49,7 +50,7 @@ public record OriginalFiles(List<Path> paths, String stamps) {
         StringBuilder text = new StringBuilder(stamps).append('\n');
         paths.forEach(path -> text.append(path.toUri()).append('\n'));
         AtomicFiles.write(
-                file(Files.createDirectories(parent), modelId),
+                file(DurableFiles.createDirectories(parent), modelId),
                 text.toString().getBytes(StandardCharsets.UTF_8));
     }
 

@@ -8,6 +8,7 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.model.gguf.GgufManifest;
 import coop.sahkar.model.store.piece.ManifestCodec;
 import coop.sahkar.proto.ByteSizes;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.v1.Manifest;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -97,12 +98,12 @@ public record StoredCopy(Path folder) {
     }
 
     public void markUnpublished() throws IOException {
-        Files.write(folder.resolve(UNPUBLISHED), new byte[0]);
+        AtomicFiles.write(folder.resolve(UNPUBLISHED), new byte[0]);
     }
 
     /** Removes the mark, and saves the encoded manifest, which older releases did not. */
     public void markPublished(byte[] manifest) throws IOException {
-        Files.deleteIfExists(Files.createDirectories(folder).resolve(UNPUBLISHED));
+        Files.deleteIfExists(DurableFiles.createDirectories(folder).resolve(UNPUBLISHED));
         Path file = folder.resolve(MANIFEST);
         if (!Files.exists(file) || !Arrays.equals(Files.readAllBytes(file), manifest)) {
             AtomicFiles.write(file, manifest);

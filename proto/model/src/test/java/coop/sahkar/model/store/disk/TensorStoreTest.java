@@ -21,6 +21,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.CancellationException;
@@ -80,6 +81,24 @@ class TensorStoreTest {
         }
         assertThat(source.bytesSent).hasValue(totalPieceBytes());
         assertThat(source.maxConcurrentReads.get()).isBetween(1, 3);
+    }
+
+    @Test
+    void aDamagedIndexCostsNoDownload() throws Exception {
+        obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
+        Path index = paths(KEY).pieces();
+        byte[] intact = Files.readAllBytes(index);
+
+        for (byte[] damaged :
+                List.of(
+                        new byte[0],
+                        new byte[] {-1, -1},
+                        Arrays.copyOf(intact, intact.length - 2))) {
+            Files.write(index, damaged);
+            obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
+            assertThat(index).hasBinaryContent(intact);
+        }
+        assertThat(source.bytesSent).hasValue(totalPieceBytes());
     }
 
     @Test
