@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
+import coop.sahkar.proto.files.DurableFiles;
 import coop.sahkar.proto.time.Time;
 import java.io.File;
 import java.io.FileOutputStream;
@@ -22,7 +23,6 @@ import java.nio.ByteBuffer;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -54,6 +54,8 @@ import org.apache.ratis.util.MD5FileUtil;
  *
  * <p>It manages its own life cycle, because the base class's {@code pause} is empty and a follower
  * that installs a snapshot fails unless its state machine has paused.
+ *
+ * <p>Ratis syncs no directory and no received snapshot, so the callbacks here do.
  */
 final class PoolStateMachine extends BaseStateMachine {
     private static final String PARTIAL = ".partial";
@@ -64,6 +66,8 @@ final class PoolStateMachine extends BaseStateMachine {
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
     private final Object progress = new Object();
     private final SegmentStore segments;
+    private final RaftFolder folder;
+    private final AppliedIndexFile appliedIndex;
     private volatile PoolState state;
     private volatile Runnable membershipListener = () -> {};
 
@@ -72,7 +76,9 @@ final class PoolStateMachine extends BaseStateMachine {
      *
      * @param initialState the state before the first log entry
      */
-    PoolStateMachine(PoolState initialState, SegmentStore segments) {
+    PoolStateMachine(PoolState initialState, SegmentStore segments, RaftFolder folder) {
+        this.folder = folder;
+        this.appliedIndex = folder.appliedIndex();
         this.segments = segments;
         this.state = initialState;
         var _ = broken.thenRun(this::signalProgress);
@@ -118,7 +124,23 @@ final class PoolStateMachine extends BaseStateMachine {
     @Override
     public void notifyConfigurationChanged(
             long term, long index, RaftConfigurationProto newConfiguration) {
+        try {
+            DurableFiles.syncName(folder.configuration());
+        } catch (IOException e) {
+            broken.complete(e);
+        }
         membershipListener.run();
+    }
+
+    /** Called before entries count as stored; they may be in a segment that was just created. */
+    @Override
+    public CompletableFuture<Void> flush(long logIndex) {
+        try {
+            DurableFiles.syncDirectory(folder.current());
+            return CompletableFuture.completedFuture(null);
+        } catch (IOException e) {
+            return CompletableFuture.failedFuture(e);
+        }
     }
 
     /** Sets the listener for membership changes. It must not block. */
@@ -168,20 +190,33 @@ final class PoolStateMachine extends BaseStateMachine {
                         () -> {
                             deletePartialSnapshots(
                                     raftStorage.getStorageDir().getStateMachineDir());
+                            DurableFiles.syncDirectory(folder.current());
+                            DurableFiles.syncDirectory(folder.root());
+                            appliedIndex.open();
                             storage.init(raftStorage);
                             load();
                         },
                         IOException.class);
     }
 
+    /** Called when a snapshot has been received, before it replaces the old ones and the log. */
     @Override
     public void pause() {
+        try {
+            DurableFiles.syncDirectory(folder.current());
+            DurableFiles.sync(folder.incoming());
+            DurableFiles.syncDirectory(folder.root());
+        } catch (IOException e) {
+            broken.complete(e);
+            throw new UncheckedIOException(e);
+        }
         getLifeCycle().transition(LifeCycle.State.PAUSING);
         getLifeCycle().transition(LifeCycle.State.PAUSED);
     }
 
     @Override
     public void reinitialize() throws IOException {
+        DurableFiles.syncDirectory(folder.root());
         getLifeCycle().startAndTransition(this::load, IOException.class);
     }
 
@@ -206,7 +241,6 @@ final class PoolStateMachine extends BaseStateMachine {
             return;
         }
         File file = snapshot.getFile().getPath().toFile();
-        MD5FileUtil.verifySavedMD5(file, MD5FileUtil.computeMd5ForFile(file));
         try (InputStream in = Files.newInputStream(file.toPath())) {
             state = SnapshotCodec.read(in);
         }
@@ -226,14 +260,14 @@ final class PoolStateMachine extends BaseStateMachine {
         File partial = new File(file.getParentFile(), file.getName() + PARTIAL);
         try (FileOutputStream out = new FileOutputStream(partial)) {
             SnapshotCodec.write(state, out);
-            out.getFD().sync();
         } catch (IOException e) {
             Files.deleteIfExists(partial.toPath()); // On a full disk, free the space for the log.
             throw e;
         }
         MD5Hash checksum = MD5FileUtil.computeMd5ForFile(partial);
         MD5FileUtil.saveMD5File(file, checksum);
-        Files.move(partial.toPath(), file.toPath(), StandardCopyOption.ATOMIC_MOVE);
+        DurableFiles.syncDirectory(folder.snapshots());
+        DurableFiles.rename(partial.toPath(), file.toPath());
         storage.updateLatestSnapshot(
                 new SingleFileSnapshotInfo(new FileInfo(file.toPath(), checksum), last));
         return last.getIndex();
@@ -268,6 +302,7 @@ final class PoolStateMachine extends BaseStateMachine {
                                 entry.getIndex(),
                                 logged.atMillis()));
         writeSealedSegment(outcome.state());
+        appliedIndex.advance(entry.getIndex());
         state = outcome.state();
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
         signalProgress();

@@ -34,13 +34,16 @@ final class RaftSettings {
     private static final int REQUEST_TIMEOUT_MILLIS = 3_000;
     private static final int SLOWNESS_MINUTES = 10;
 
+    /** Ratis closes after a longer pause, and Windows' monotonic clock runs during sleep. */
+    private static final TimeDuration MAX_PAUSE = TimeDuration.valueOf(100 * 365, TimeUnit.DAYS);
+
     private RaftSettings() {}
 
     static RaftProperties of(RaftNode node, File directory, Time time) {
         RaftProperties p = new RaftProperties();
         RaftServerConfigKeys.setStorageDir(p, List.of(directory));
         RaftServerConfigKeys.setSleepDeviationThreshold(p, TimeDuration.valueOf(1, TimeUnit.DAYS));
-        RaftServerConfigKeys.setCloseThreshold(p, TimeDuration.valueOf(1, TimeUnit.DAYS));
+        RaftServerConfigKeys.setCloseThreshold(p, MAX_PAUSE);
         GrpcConfigKeys.Server.setHost(p, node.self().host());
         GrpcConfigKeys.Server.setPort(p, node.self().port());
         GrpcConfigKeys.setMessageSizeMax(p, size(2 * MAX_COMMAND_BYTES));

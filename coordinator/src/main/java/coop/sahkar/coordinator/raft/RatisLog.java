@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.base.datafolder.DamagedDataException;
 import coop.sahkar.base.net.PortProbe;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.OutcomeCodec;
@@ -105,18 +106,28 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
                                 failure.complete(
                                         machine.removed().isDone()
                                                 ? new LogBrokenException(REMOVED_MESSAGE, cause)
-                                                : unwritable(directory, cause));
+                                                : stopped(directory, cause));
                             }
                         });
     }
 
-    private static LogBrokenException unwritable(Path directory, Throwable cause) {
+    private static LogBrokenException stopped(Path directory, Throwable cause) {
         if (cause instanceof LogFormatException) {
             return new LogBrokenException(
                     "the log in %s has entries that this release cannot read: %s"
                             .formatted(directory, cause.getMessage()),
                     cause);
         }
+        return WriteProbe.writeError(directory)
+                .map(error -> unwritable(directory, error))
+                .orElseGet(() ->
+                        new LogBrokenException(
+                                "the log in %s has stopped (%s): start this coordinator again"
+                                        .formatted(directory, rootMessage(cause)),
+                                cause));
+    }
+
+    private static LogBrokenException unwritable(Path directory, Throwable cause) {
         return new LogBrokenException(
                 ("the log in %s cannot be written (%s): free some space on its "
                                 + "disk, then start this coordinator again")
@@ -177,7 +188,10 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         RaftProperties properties = RaftSettings.of(node, directory.toFile(), time);
         Parameters parameters = RaftTls.parameters(transport, time);
         PoolStateMachine machine =
-                new PoolStateMachine(initialState, SegmentStore.beside(directory));
+                new PoolStateMachine(
+                        initialState,
+                        SegmentStore.beside(directory),
+                        RaftFolder.of(directory, node));
         RaftServer server = startServer(node, directory.toFile(), properties, parameters, machine);
         RatisLog log =
                 new RatisLog(node, server, machine, directory, properties, parameters, ids, time);
@@ -268,10 +282,10 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         // process.
         ExitUtils.disableSystemExit();
         requireFreePort(node);
+        recoverFiles(node, directory.toPath());
         RaftServer server = null;
         METRIC_REGISTRIES.writeLock().lock();
         try {
-            RaftMetaRepair.repairIfNeeded(directory.toPath(), node);
             server =
                     RaftServer.newBuilder()
                             .setServerId(node.peerId())
@@ -285,15 +299,29 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             return server;
         } catch (IOException | RuntimeException e) {
             closeQuietly(server);
-            requireWritable(directory.toPath());
-            throw new LogUnavailableException(
-                    ("the log in %s cannot be opened (%s): restore a copy of the directory, "
-                                    + "or start with an empty one")
-                            .formatted(directory, rootMessage(e)),
-                    e);
+            throw cannotOpen(directory.toPath(), e);
         } finally {
             METRIC_REGISTRIES.writeLock().unlock();
         }
+    }
+
+    private static void recoverFiles(RaftNode node, Path directory) {
+        try {
+            new RaftRecovery(RaftFolder.of(directory, node), node).run();
+        } catch (DamagedDataException e) {
+            throw new LogUnavailableException(
+                    "the Raft log cannot be opened, because " + e.getMessage(), e);
+        } catch (IOException e) {
+            throw cannotOpen(directory, e);
+        }
+    }
+
+    private static LogUnavailableException cannotOpen(Path directory, Exception cause) {
+        requireWritable(directory);
+        return new LogUnavailableException(
+                "the log in %s cannot be opened (%s): check that this user owns its files, and that no newer release has written them"
+                        .formatted(directory, rootMessage(cause)),
+                cause);
     }
 
     private static void requireWritable(Path directory) {

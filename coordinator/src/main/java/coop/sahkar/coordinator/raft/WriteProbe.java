@@ -11,7 +11,9 @@ import java.util.Optional;
  */
 final class WriteProbe {
     private static final String NAME = "probe";
-    private static final int BYTES = 4096;
+
+    /** As much as the log preallocates at a time. */
+    private static final int BYTES = 1 << 20;
 
     private WriteProbe() {}
 

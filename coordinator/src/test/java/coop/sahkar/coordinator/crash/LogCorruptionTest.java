@@ -1,21 +1,24 @@
 package coop.sahkar.coordinator.crash;
 
-import static java.nio.file.StandardOpenOption.WRITE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.base.datafolder.DamagedDataException;
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.util.Arrays;
 import java.util.List;
-import java.util.stream.IntStream;
+import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
@@ -29,7 +32,12 @@ import org.junit.jupiter.api.io.TempDir;
 class LogCorruptionTest {
     private static final int WORKERS = 3;
     private static final int TRUNCATIONS = 12;
+    private static final int SECTOR_BYTES = 512;
 
+    /** Enough commands to fill more than a sector. */
+    private static final int LATER_WORKERS = 10;
+
+    @TempDir private static Path captured = Path.of("");
     @TempDir private Path scratch = Path.of("");
     private Path killed = Path.of("");
 
@@ -37,10 +45,9 @@ class LogCorruptionTest {
      * Captures the files of a log that is killed after a few commands, the first of them in a
      * snapshot.
      */
-    @BeforeEach
-    void kill() throws Exception {
-        Path running = scratch.resolve("running");
-        killed = scratch.resolve("killed");
+    @BeforeAll
+    static void kill() throws Exception {
+        Path running = captured.resolve("running");
         try (RatisLog log = RaftLogScenario.open(running)) {
             RaftLogScenario.register(log, 1);
         }
@@ -48,33 +55,114 @@ class LogCorruptionTest {
             for (int i = 2; i <= WORKERS; i++) {
                 RaftLogScenario.register(log, i);
             }
-            CrashRunner.copy(running, killed);
+            CrashRunner.copy(running, captured.resolve("killed"));
+            for (int i = 1; i <= LATER_WORKERS; i++) {
+                RaftLogScenario.register(log, WORKERS + i);
+            }
+        }
+    }
+
+    @BeforeEach
+    void copyFiles() throws IOException {
+        killed = scratch.resolve("killed");
+        CrashRunner.copy(captured.resolve("killed"), killed);
+    }
+
+    /** Each tear is in entries that were being appended when the power failed. */
+    @Test
+    void aTornWriteIsRepairedAndACopyKept() throws Exception {
+        byte[] before = Files.readAllBytes(segment(killed));
+        byte[] after = Files.readAllBytes(segment(captured.resolve("running")));
+        int start = Arrays.mismatch(before, after);
+        int sectorEnd = (start / SECTOR_BYTES + 1) * SECTOR_BYTES;
+        byte[] reordered = Arrays.copyOf(after, before.length);
+        Arrays.fill(reordered, start, sectorEnd, (byte) 0);
+        byte[] garbage = before.clone();
+        Arrays.fill(garbage, start, sectorEnd, (byte) 0xA5);
+        byte[] shortened = Arrays.copyOf(after, start + 5);
+        Map<String, byte[]> tears =
+                Map.of(
+                        "shortened",
+                        shortened,
+                        "zeros",
+                        Arrays.copyOf(shortened, before.length),
+                        "reordered",
+                        reordered,
+                        "garbage",
+                        garbage);
+        assertAllPass(
+                List.copyOf(tears.entrySet()),
+                tear -> {
+                    Path torn = copyOfKilled(tear.getKey());
+                    Files.write(segment(torn), tear.getValue());
+                    assertOpensWhole(torn);
+                    assertThat(Files.readAllBytes(file(torn, "torn-segment")))
+                            .isEqualTo(tear.getValue());
+                });
+    }
+
+    @Test
+    void lostAcknowledgedEntriesAreReported() throws Exception {
+        byte[] whole = Files.readAllBytes(segment(killed));
+        int lastCommand = new String(whole, StandardCharsets.ISO_8859_1).indexOf("w00" + WORKERS);
+        for (int i = 0; i <= TRUNCATIONS; i++) {
+            byte[] kept = Arrays.copyOf(whole, lastCommand * i / TRUNCATIONS);
+            Files.write(segment(killed), i % 2 == 0 ? Arrays.copyOf(kept, whole.length) : kept);
+            assertRejected(killed, "were acknowledged");
         }
     }
 
     @Test
-    void tornLastSegmentRecoversItsCompleteEntries() throws Exception {
-        int bytes = usedBytes(Files.readAllBytes(segment(killed)));
-        List<Integer> kept =
-                IntStream.rangeClosed(0, TRUNCATIONS)
-                        .mapToObj(i -> (bytes - 1) * i / TRUNCATIONS)
-                        .toList();
-        assertAllPass(kept, this::assertOpensTruncated);
+    void missingFilesAreReported() throws Exception {
+        for (String name : List.of("log_inprogress.*", "raft-meta", "current", ".*md5")) {
+            Path copy = copyOfKilled("missing-" + name.hashCode());
+            FileTrees.delete(file(copy, name));
+            assertRejected(copy, "is damaged");
+        }
+        Files.delete(file(killed, "log_0-.*"));
+        FileTrees.delete(file(killed, "sm"));
+        assertRejected(killed, "the snapshot or segment before entry");
     }
 
-    private void assertOpensTruncated(int kept) throws Exception {
-        Path torn = scratch.resolve("torn-" + kept);
-        CrashRunner.copy(killed, torn);
-        try (FileChannel file = FileChannel.open(segment(torn), WRITE)) {
-            file.truncate(kept);
-        }
-        try (RatisLog log = RaftLogScenario.open(torn)) {
-            int known = log.state().workers().size();
-            assertThat(known).isBetween(1, WORKERS);
+    @Test
+    void corruptionIsReportedInTheDataOfAnOlderRelease() throws Exception {
+        Files.delete(file(killed, "applied-index"));
+        assertRejectsCorrupt(segment(killed));
+    }
+
+    @Test
+    void lostRenamesOfASnapshotAndAVoteAreRepeated() throws Exception {
+        Path snapshots = file(killed, "sm");
+        Files.move(
+                snapshots,
+                Files.createDirectory(snapshots.resolveSibling("tmp")).resolve("snapshot-1"));
+        Files.delete(file(killed, "log_0-.*"));
+        Path vote = file(killed, "raft-meta");
+        Files.writeString(vote.resolveSibling("raft-meta.tmp"), "term=7000\nvotedFor=c2\n");
+
+        assertOpensWhole(killed);
+
+        assertThat(vote).content().containsPattern("term=7[0-9]{3}\\R");
+    }
+
+    private Path copyOfKilled(String name) throws IOException {
+        CrashRunner.copy(killed, scratch.resolve(name));
+        return scratch.resolve(name);
+    }
+
+    private static void assertOpensWhole(Path folder) throws IOException {
+        try (RatisLog log = RaftLogScenario.open(folder)) {
             assertThat(SnapshotCodec.write(log.state()))
-                    .isEqualTo(SnapshotCodec.write(RaftLogScenario.stateAfter(known)));
-            RaftLogScenario.register(log, known + 1);
+                    .isEqualTo(SnapshotCodec.write(RaftLogScenario.stateAfter(WORKERS)));
+            RaftLogScenario.register(log, WORKERS + 1);
         }
+    }
+
+    private static void assertRejected(Path folder, String reason) {
+        assertThatThrownBy(() -> RaftLogScenario.open(folder).close())
+                .isInstanceOf(LogUnavailableException.class)
+                .hasCauseInstanceOf(DamagedDataException.class)
+                .hasMessageContainingAll(folder.toString(), "cannot be opened", reason);
     }
 
     @Test
@@ -92,22 +180,15 @@ class LogCorruptionTest {
 
     /** Flips a bit in the middle of the file and expects the log to refuse to open. */
     private void assertRejectsCorrupt(Path file) throws Exception {
-        Path copy = scratch.resolve("damaged-" + file.getFileName());
-        CrashRunner.copy(killed, copy);
+        Path copy = copyOfKilled("damaged-" + file.getFileName());
         Path bad = copy.resolve(killed.relativize(file).toString());
         byte[] damaged = Files.readAllBytes(bad);
         damaged[usedBytes(damaged) / 2] ^= 0x20;
         Files.write(bad, damaged);
-        assertThatThrownBy(() -> RaftLogScenario.open(copy).close())
-                .isInstanceOf(LogUnavailableException.class)
-                .hasMessageContaining(copy.toString())
-                .hasMessageContaining("cannot be opened")
-                .hasMessageContaining("restore a copy");
+        assertRejected(copy, bad + " is damaged");
         assertThat(Files.readAllBytes(bad)).isEqualTo(damaged);
         Files.copy(file, bad, StandardCopyOption.REPLACE_EXISTING);
-        try (RatisLog log = RaftLogScenario.open(copy)) {
-            assertThat(log.state().workers()).hasSize(WORKERS);
-        }
+        assertOpensWhole(copy);
     }
 
     /** The length of the data before a segment's preallocated zeros. */

@@ -34,9 +34,11 @@ import java.util.TreeMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.RaftServerConfigKeys.Rpc;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -71,6 +73,17 @@ class RatisLogTest {
         assertThat(Rpc.firstElectionTimeoutMax(settings)).isEqualTo(RaftSettings.millis(30));
         assertThat(Rpc.timeoutMin(settings)).isEqualTo(RaftSettings.millis(400));
         assertThat(Rpc.timeoutMax(settings)).isEqualTo(RaftSettings.millis(80_000));
+    }
+
+    @Test
+    void aSleepOfYearsDoesNotCloseTheLog() {
+        RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", 0);
+        RaftNode node = new RaftNode(Identity.DEFAULT_GROUP, self, List.of(self), true);
+
+        RaftProperties settings = RaftSettings.of(node, directory.toFile(), TestDefaults.TIME);
+
+        assertThat(RaftServerConfigKeys.closeThreshold(settings))
+                .isGreaterThan(RaftSettings.millis(TimeUnit.DAYS.toMillis(20 * 365)));
     }
 
     @Test

@@ -427,7 +427,8 @@ public final class CoordinatorRunner {
             PublicHttps.startCertificate(gateway.certificates(), gatewayOptions, note);
             awaitShutdown(lifetime, coordinator, note);
         } catch (CoordinatorException | GatewayException e) {
-            throw new CommandFailure(exitCodeFor(e.getCause()), String.valueOf(e.getMessage()), e);
+            throw new CommandFailure(
+                    exitCodeFor(e.getCause()), DamageAdvice.explain(e, folder, backupFolder()), e);
         }
         return ExitCode.OK;
     }
