@@ -148,7 +148,8 @@ public final class BackupRestorer {
         try (DataDirectory directory =
                 DataDirectory.open(staging, id, () -> Identity.founder(id))) {
             Unpacked unpacked = unpack(backup, directory, files, time);
-            createLog(directory, id, unpacked.state(), time);
+            String raft = createLog(directory.log(), directory.identity(), unpacked.state(), time);
+            new LastKnownMembership(raft, true).write(directory.path());
             return new Restored(unpacked.state().cluster().restore(), unpacked.missing());
         } catch (IOException | RuntimeException e) {
             try {
@@ -221,13 +222,13 @@ public final class BackupRestorer {
         return new CommandId(RANDOM.nextLong(), RANDOM.nextLong());
     }
 
-    private static void createLog(DataDirectory directory, String id, PoolState state, Time time)
+    /** Creates the log of a group of one, and returns the Raft address in its configuration. */
+    static String createLog(Path log, Identity identity, PoolState state, Time time)
             throws IOException {
-        RaftNode.Address self = new RaftNode.Address(id, "127.0.0.1", RaftNodeResolver.freePort());
-        RaftNode node = new RaftNode(directory.identity().groupId(), self, List.of(self), true);
-        RatisLog.restore(
-                node, directory.log(), BackupRestorer::newId, state, START_TIMEOUT_MILLIS, time);
-        new LastKnownMembership(self.endpoint(), true)
-                .write(directory.path()); // lets the coordinator restart on the same address
+        RaftNode.Address self =
+                new RaftNode.Address(identity.id(), "127.0.0.1", RaftNodeResolver.freePort());
+        RaftNode node = new RaftNode(identity.groupId(), self, List.of(self), true);
+        RatisLog.restore(node, log, BackupRestorer::newId, state, START_TIMEOUT_MILLIS, time);
+        return self.endpoint();
     }
 }

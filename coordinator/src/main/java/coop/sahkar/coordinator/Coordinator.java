@@ -100,6 +100,7 @@ import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -215,7 +216,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
-        this.clusterMonitor = new ClusterMonitor(id, log, this::saveMembership, time);
+        this.clusterMonitor = new ClusterMonitor(id, log, transport(), this::saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
@@ -364,7 +365,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
             StartupSteps.catchUp(options, identity.transport(), directory, log, time);
             identity.attach(log);
             StartupSteps.initializeAccess(log, options.initialAccess());
-            StartupSteps.publishKeyAndPolicy(log, signer.publicKey(), options.policy());
+            StartupSteps.publishKeyAndPolicy(log, signer.publicKey(), options);
             Coordinator coordinator =
                     new Coordinator(
                             options,
@@ -448,6 +449,16 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     public CompletableFuture<String> removed() {
         return clusterMonitor.removed();
+    }
+
+    /** Removes this coordinator from the Raft group; see {@link RaftMembers#remove}. */
+    public void leave() {
+        log.members().remove(id);
+    }
+
+    /** See {@link ClusterService#setRestartCommand}. */
+    public void setRestartCommand(UnaryOperator<String> command) {
+        cluster.setRestartCommand(command);
     }
 
     /** Returns the service that selects routes. */

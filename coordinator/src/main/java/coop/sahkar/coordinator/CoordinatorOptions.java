@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import java.nio.file.Path;
@@ -33,7 +34,7 @@ public record CoordinatorOptions(
         AccessPolicy initialAccess,
         int startTimeoutMillis) {
 
-    public static final int DEFAULT_RAFT_PORT = 7312;
+    public static final int DEFAULT_RAFT_PORT = RaftNode.DEFAULT_PORT;
 
     public CoordinatorOptions {
         advertised = List.copyOf(advertised);

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.base.datafolder.Identity;
+import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.proto.files.DurableFiles;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -58,7 +59,9 @@ final class DataDirectory implements AutoCloseable {
             try {
                 lock(path, lockChannel);
                 Identity identity = loadOrCreateIdentity(path, id, newIdentity);
-                return new DataDirectory(path, lockChannel, identity);
+                DataDirectory directory = new DataDirectory(path, lockChannel, identity);
+                directory.installStagedLog(identity);
+                return directory;
             } catch (IOException | CoordinatorException e) {
                 lockChannel.close();
                 throw e;
@@ -142,6 +145,34 @@ final class DataDirectory implements AutoCloseable {
 
     Path log() {
         return path.resolve("log");
+    }
+
+    /** Where a recovery creates the log of a new Raft group. */
+    Path stagedLog() {
+        return path.resolve("log.staged");
+    }
+
+    /**
+     * Switches to the staged log's group; the caller then closes this directory. Writing the
+     * identity is the commit point, after which {@link #open} finishes an interrupted switch.
+     */
+    void commitStagedLog(Identity successor) throws IOException {
+        DurableFiles.sync(stagedLog());
+        DurableFiles.syncName(stagedLog());
+        successor.write(path);
+        installStagedLog(successor);
+    }
+
+    private void installStagedLog(Identity owner) throws IOException {
+        if (!Files.exists(stagedLog().resolve(owner.groupId().toString()))) {
+            return;
+        }
+        if (Files.exists(log())) {
+            Path previous = path.resolve("log.before-recovery");
+            FileTrees.delete(previous);
+            DurableFiles.rename(log(), previous);
+        }
+        DurableFiles.rename(stagedLog(), log());
     }
 
     Path waits() {

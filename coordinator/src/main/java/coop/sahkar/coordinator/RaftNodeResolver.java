@@ -14,24 +14,14 @@ final class RaftNodeResolver {
 
     static RaftNode resolve(CoordinatorOptions options, DataDirectory directory) {
         Identity identity = directory.identity();
-        LastKnownMembership lastKnown =
+        boolean alone =
                 LastKnownMembership.read(directory.path())
-                        .orElse(new LastKnownMembership("", !identity.joined()));
+                        .map(LastKnownMembership::alone)
+                        .orElse(!identity.joined());
         int port = options.raftPort() > 0 ? options.raftPort() : freePort();
         RaftNode.Address self = new RaftNode.Address(options.id(), options.raftHost(), port);
-        if (!lastKnown.alone()
-                && !lastKnown.raftEndpoint().isEmpty()
-                && !lastKnown.raftEndpoint().equals(self.endpoint())) {
-            throw new CoordinatorException(
-                    "the other coordinators expect the Raft endpoint of %s at %s, not at %s: start it with --raft-listen %s, or remove it and join again"
-                            .formatted(
-                                    options.id(),
-                                    lastKnown.raftEndpoint(),
-                                    self.endpoint(),
-                                    lastKnown.raftEndpoint()));
-        }
         List<RaftNode.Address> founders = identity.joined() ? List.of() : List.of(self);
-        return new RaftNode(identity.groupId(), self, founders, lastKnown.alone());
+        return new RaftNode(identity.groupId(), self, founders, alone);
     }
 
     static void checkId(String id) {

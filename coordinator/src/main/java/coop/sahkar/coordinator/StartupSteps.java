@@ -4,6 +4,7 @@ import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.base.datafolder.HostKey;
 import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.cluster.ClusterClient;
+import coop.sahkar.coordinator.cluster.GroupJoiner;
 import coop.sahkar.coordinator.cluster.RemovalMonitor;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
@@ -13,20 +14,21 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AddTicketKey;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetPolicy;
+import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.RemovedException;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
-import coop.sahkar.proto.v1.GroupMember;
 import coop.sahkar.proto.v1.GroupReply;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.Objects;
 import java.util.UUID;
-import org.jspecify.annotations.Nullable;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -78,7 +80,16 @@ final class StartupSteps {
             RatisLog log,
             Time time) {
         String gateway = options.joinAddress();
-        if (gateway == null || log.members().hasSelf()) {
+        if (log.members().hasSelf()) {
+            log.members().requireConfiguredAddress();
+            return;
+        }
+        if (gateway == null) {
+            if (LastKnownMembership.read(directory.path()).isEmpty()) {
+                throw new CoordinatorException(
+                        "coordinator %s has not joined its pool yet: repeat 'sahkar coordinator join HOST:PORT' with this data folder"
+                                .formatted(options.id()));
+            }
             return;
         }
         if (!directory.identity().joined()) {
@@ -86,12 +97,31 @@ final class StartupSteps {
                     "%s belongs to a coordinator that founded its own pool: specify another data directory to join a pool"
                             .formatted(options.dataDirectory()));
         }
-        saveMembership(directory.path(), raftNode.self().endpoint(), false);
-        ClusterClient cluster = new ClusterClient(gateway, transport, time);
-        for (GroupMember member : cluster.groupWithRetries().getMembersList()) {
-            log.members().addAddress(member.getId(), member.getRaft());
+        new GroupJoiner(raftNode, log.members(), gateway, transport, time)
+                .join(() -> saveMembership(directory.path(), raftNode.self().endpoint(), false));
+    }
+
+    /**
+     * Runs a step that needs a quorum. A joining coordinator that votes repeats it until it is
+     * stopped or removed, because its exit could cost the others their quorum.
+     */
+    private static void withQuorum(
+            CoordinatorOptions options, RatisLog log, BooleanSupplier removed, Runnable step) {
+        while (true) {
+            try {
+                step.run();
+                return;
+            } catch (LogUnavailableException e) {
+                if (options.joinAddress() == null
+                        || e instanceof LogBrokenException
+                        || removed.getAsBoolean()
+                        || Thread.currentThread().isInterrupted()
+                        || !log.members().hasSelf()) {
+                    throw e;
+                }
+                LOG.warn("This coordinator is a member, and keeps waiting: {}", e.getMessage());
+            }
         }
-        cluster.join(raftNode.self().id(), raftNode.self().endpoint(), FeatureLevel.SUPPORTED);
     }
 
     /** Waits until the log is ready, unless the others have removed this coordinator. */
@@ -101,11 +131,16 @@ final class StartupSteps {
             DataDirectory directory,
             RatisLog log,
             Time time) {
-        String group = directory.identity().groupId().toString();
+        UUID group = directory.identity().groupId();
         try (RemovalMonitor removal =
-                new RemovalMonitor(options.id(), group, log, transport, time)) {
+                new RemovalMonitor(options.id(), group, log::state, transport, time)) {
             try {
-                log.catchUp(options.startTimeoutMillis(), removal.start());
+                CompletableFuture<String> removed = removal.start();
+                withQuorum(
+                        options,
+                        log,
+                        removed::isDone,
+                        () -> log.catchUp(options.startTimeoutMillis(), removed));
             } catch (LogUnavailableException e) {
                 String removalReason =
                         removal.checkNow(); // Ratis closes the log of a node that is no longer a
@@ -129,12 +164,13 @@ final class StartupSteps {
      * Publishes this coordinator's ticket key and the configured policy. A pool without ticket keys
      * is new, and starts with this release's default policy.
      */
-    static void publishKeyAndPolicy(
-            RatisLog log, TicketKeyRecord key, @Nullable Policy configuredPolicy) {
+    static void publishKeyAndPolicy(RatisLog log, TicketKeyRecord key, CoordinatorOptions options) {
+        Policy configuredPolicy = options.policy();
         boolean newPool = log.state().ticketKeys().isEmpty();
         Policy policy = configuredPolicy == null && newPool ? Policy.DEFAULT : configuredPolicy;
         if (!key.equals(log.state().ticketKeys().get(key.keyId()))) {
-            propose(log, new AddTicketKey(key));
+            withQuorum(
+                    options, log, log.removed()::isDone, () -> propose(log, new AddTicketKey(key)));
         }
         if (policy != null && !Objects.equals(policy, log.state().policy())) {
             propose(log, new SetPolicy(policy));

@@ -1,7 +1,11 @@
 package coop.sahkar.coordinator.cluster;
 
+import com.google.common.net.InetAddresses;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.coordinator.raft.RaftNode;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentFile;
 import coop.sahkar.proto.SpokenStatus;
@@ -13,11 +17,13 @@ import coop.sahkar.proto.v1.GetSegmentRequest;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.JoinRequest;
+import coop.sahkar.proto.v1.RestartCommandRequest;
 import coop.sahkar.proto.v1.SegmentPart;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.Iterator;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -79,14 +85,41 @@ public final class ClusterClient {
      *
      * @throws CoordinatorException if the request fails or is rejected
      */
-    public void join(String id, String raftEndpoint, int supportedLevel) {
+    void join(RaftNode.Address self, List<String> checkedMembers) {
         JoinRequest request =
                 JoinRequest.newBuilder()
-                        .setId(id)
-                        .setRaft(raftEndpoint)
-                        .setKnowsLevel(supportedLevel)
+                        .setId(self.id())
+                        .setRaft(self.endpoint())
+                        .setKnowsLevel(FeatureLevel.SUPPORTED)
+                        .addAllCheckedMembers(checkedMembers)
                         .build();
         callWithRetries(JOIN_TIMEOUT_SECONDS, stub -> stub.join(request));
+    }
+
+    /**
+     * Returns the command that restarts the member with a Raft address for this machine. The
+     * gateway's name is resolved here, since the member's machine may map it to loopback.
+     */
+    String restartCommand() {
+        String host =
+                AddressScope.resolve(gateway).stream()
+                        .findFirst()
+                        .map(InetAddresses::toUriString)
+                        .orElse("HOST");
+        RestartCommandRequest request =
+                RestartCommandRequest.newBuilder()
+                        .setGateway(host + gateway.substring(gateway.lastIndexOf(':')))
+                        .build();
+        try {
+            return call(QUERY_TIMEOUT_SECONDS, stub -> stub.restartCommand(request)).getCommand();
+        } catch (CoordinatorException e) {
+            LOG.debug("{} has no restart command; older releases lack the call", gateway, e);
+            return defaultRestartCommand(host);
+        }
+    }
+
+    static String defaultRestartCommand(String host) {
+        return "sahkar coordinator --raft-listen %s:%d".formatted(host, RaftNode.DEFAULT_PORT);
     }
 
     /**

@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -43,6 +44,7 @@ public final class ClusterMonitor implements AutoCloseable {
     private final Consumer<Boolean> onAloneChanged;
     private final CompletableFuture<String> removed = new CompletableFuture<>();
     private final PeriodicTask loop;
+    private final RemovalMonitor removal;
     private volatile @Nullable CoordinatorRecord self;
     private volatile boolean explicitAddress;
     private boolean warned;
@@ -55,16 +57,24 @@ public final class ClusterMonitor implements AutoCloseable {
      * @param onAloneChanged notified whenever this coordinator becomes or ceases to be the only
      *     member
      */
-    public ClusterMonitor(String id, RatisLog log, Consumer<Boolean> onAloneChanged, Time time) {
+    public ClusterMonitor(
+            String id,
+            RatisLog log,
+            Transport transport,
+            Consumer<Boolean> onAloneChanged,
+            Time time) {
         this.id = id;
         this.log = log;
         this.onAloneChanged = onAloneChanged;
         this.loop = new PeriodicTask("sahkar-cluster", time);
+        this.removal =
+                new RemovalMonitor(id, log.members().view().groupId(), log::state, transport, time);
         var _ = log.removed().thenRun(this::onRemoved);
     }
 
     public void start() {
         loop.start(this::tick, TICK_MILLIS);
+        var _ = removal.watchForRecovery().thenAccept(removed::complete);
     }
 
     /**
@@ -212,6 +222,7 @@ public final class ClusterMonitor implements AutoCloseable {
     /** Stops the monitor, letting a proposal in progress finish. */
     @Override
     public void close() {
+        removal.close();
         loop.finish(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
     }
 }

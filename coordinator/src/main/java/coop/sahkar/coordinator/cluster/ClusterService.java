@@ -24,6 +24,8 @@ import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.JoinRequest;
 import coop.sahkar.proto.v1.RemoveRequest;
+import coop.sahkar.proto.v1.RestartCommandReply;
+import coop.sahkar.proto.v1.RestartCommandRequest;
 import coop.sahkar.proto.v1.SegmentPart;
 import coop.sahkar.proto.v1.TransferRequest;
 import io.grpc.Status;
@@ -43,6 +45,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -59,6 +62,8 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
     private final SegmentPeers peers;
     private final Time time;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
+    private volatile UnaryOperator<String> restartCommand =
+            _ -> ClusterClient.defaultRestartCommand("HOST");
 
     /**
      * Creates the service.
@@ -95,9 +100,39 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
                                 "the pool is at feature level %d and this release knows %d: join with a newer one"
                                         .formatted(level, request.getKnowsLevel()));
                     }
-                    log.members().add(parseAddress(request));
+                    RaftNode.Address joiner = parseAddress(request);
+                    List<String> checked = request.getCheckedMembersList();
+                    log.members().add(joiner, checked.isEmpty() ? check(joiner) : checked);
                     LOG.info("coordinator {} has joined", request.getId());
                     return describeGroup();
+                });
+    }
+
+    /** Checks a coordinator of an older release, and returns the ids of the members. */
+    private List<String> check(RaftNode.Address joiner) {
+        List<GroupMember> members = describeGroup().getMembersList();
+        new JoinCheck(log.members(), joiner, members, JoinCheck.isRemote(joiner.endpoint()))
+                .run(() -> restartCommand.apply(joiner.endpoint()));
+        return GroupJoiner.ids(members);
+    }
+
+    /** Sets the command line that moves Raft to the interface that leads to a {@code host:port}. */
+    public void setRestartCommand(UnaryOperator<String> command) {
+        restartCommand = command;
+    }
+
+    @Override
+    public void restartCommand(
+            RestartCommandRequest request, StreamObserver<RestartCommandReply> out) {
+        respond(
+                out,
+                () -> {
+                    try {
+                        String command = restartCommand.apply(request.getGateway());
+                        return RestartCommandReply.newBuilder().setCommand(command).build();
+                    } catch (IllegalArgumentException _) {
+                        throw failure(Status.INVALID_ARGUMENT, "the gateway must be host:port");
+                    }
                 });
     }
 
@@ -269,11 +304,11 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
         return reply.build();
     }
 
-    private void respond(StreamObserver<GroupReply> out, Supplier<GroupReply> call) {
+    private <T> void respond(StreamObserver<T> out, Supplier<T> call) {
         runAsync(
                 out,
                 () -> {
-                    GroupReply reply = call.get();
+                    T reply = call.get();
                     out.onNext(reply);
                     out.onCompleted();
                 });

@@ -1,62 +1,70 @@
 package coop.sahkar.coordinator.cluster;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.datafolder.CoordinatorException;
-import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupReply;
+import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiFunction;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * While a starting coordinator waits to catch up, asks the others whether it is still a member. One
- * that was removed while it was down would otherwise wait forever.
+ * Asks the other coordinators' gateways whether this one is still a member. One that was removed
+ * while it was down would otherwise wait forever, and former members that return after a recovery
+ * could form a second pool.
  */
 public final class RemovalMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RemovalMonitor.class);
-    private static final int POLL_MILLIS = 2_000;
+    private static final int STARTING_POLL_MILLIS = 2_000;
+    private static final int RUNNING_POLL_MILLIS = 30_000;
+    private static final String REJOIN =
+            "to take part again, join it anew: 'sahkar coordinator join %s' with an empty --data";
 
     private final String id;
-    private final String groupId;
-    private final PoolView pool;
+    private final UUID groupId;
+    private final Supplier<PoolState> state;
     private final Transport transport;
     private final Time time;
     private final CompletableFuture<String> removed = new CompletableFuture<>();
-    private final Thread thread;
+    private final PeriodicTask loop;
 
     /**
      * Creates the monitor without starting it.
      *
      * @param groupId the Raft group id
-     * @param pool the local state, which lists the other coordinators
+     * @param state the local state, which lists the other coordinators
      */
     public RemovalMonitor(
-            String id, String groupId, PoolView pool, Transport transport, Time time) {
+            String id, UUID groupId, Supplier<PoolState> state, Transport transport, Time time) {
         this.id = id;
         this.groupId = groupId;
-        this.pool = pool;
+        this.state = state;
         this.transport = transport;
         this.time = time;
-        this.thread = Thread.ofVirtual().name("sahkar-removal").unstarted(this::poll);
+        this.loop = new PeriodicTask("sahkar-removal", time);
     }
 
-    /** Starts polling; the future completes with a message if this coordinator was removed. */
+    /** Polls for a starting coordinator; the future completes with a message if it was removed. */
     public CompletableFuture<String> start() {
-        thread.start();
+        loop.start(this::checkNow, STARTING_POLL_MILLIS);
         return removed;
     }
 
-    private void poll() {
-        try {
-            while (!removed.isDone()) {
-                time.sleep(POLL_MILLIS, TimeUnit.MILLISECONDS);
-                queryAll();
-            }
-        } catch (InterruptedException e) {
-            LOG.debug("removal monitor stopped", e);
-        }
+    /** Polls for a running coordinator, which learns of an ordinary removal through Raft. */
+    CompletableFuture<String> watchForRecovery() {
+        loop.start(
+                () -> find(this::recovery).ifPresent(removed::complete),
+                0,
+                RUNNING_POLL_MILLIS,
+                TimeUnit.MILLISECONDS);
+        return removed;
     }
 
     /**
@@ -65,40 +73,65 @@ public final class RemovalMonitor implements AutoCloseable {
      */
     public String checkNow() {
         if (!removed.isDone()) {
-            queryAll();
+            find(this::removal).ifPresent(removed::complete);
         }
         return removed.getNow("");
     }
 
-    private void queryAll() {
-        pool.state().cluster().gatewaysExcept(id).values().forEach(this::query);
-    }
-
-    private void query(String gateway) {
-        try {
-            if (excludes(new ClusterClient(gateway, transport, time).group(), groupId, id)) {
-                removed.complete(
-                        "coordinator %s was removed from the pool; to take part again, join it anew: 'sahkar coordinator join %s' with an empty --data"
-                                .formatted(id, gateway));
-            }
-        } catch (CoordinatorException unreachable) {
-            LOG.debug("cannot query the members from {}", gateway, unreachable);
-        }
-    }
-
     /**
-     * Returns whether the reply is from the expected group, which has a leader and does not list
-     * the coordinator.
+     * Returns a message if the pool runs without this coordinator, which must then not recover it.
      */
-    static boolean excludes(GroupReply group, String groupId, String id) {
-        return group.getGroupId().equals(groupId)
-                && !group.getLeaderId().isEmpty()
-                && group.getMembersCount() > 0
-                && group.getMembersList().stream().noneMatch(m -> m.getId().equals(id));
+    public Optional<String> recoveryObstacle() {
+        return find((gateway, group) -> removal(gateway, group).or(() -> otherLeader(group)));
+    }
+
+    private Optional<String> find(BiFunction<String, GroupReply, Optional<String>> message) {
+        for (String gateway : state.get().cluster().gatewaysExcept(id).values()) {
+            try {
+                Optional<String> found =
+                        message.apply(gateway, new ClusterClient(gateway, transport, time).group());
+                if (found.isPresent()) {
+                    return found;
+                }
+            } catch (CoordinatorException unreachable) {
+                LOG.debug("cannot query the members from {}", gateway, unreachable);
+            }
+        }
+        return Optional.empty();
+    }
+
+    private Optional<String> removal(String gateway, GroupReply group) {
+        boolean excluded =
+                group.getGroupId().equals(groupId.toString())
+                        && !group.getLeaderId().isEmpty()
+                        && group.getMembersCount() > 0
+                        && group.getMembersList().stream().noneMatch(m -> m.getId().equals(id));
+        return excluded
+                ? Optional.of(
+                        ("coordinator %s was removed from the pool; " + REJOIN)
+                                .formatted(id, gateway))
+                : recovery(gateway, group);
+    }
+
+    private Optional<String> recovery(String gateway, GroupReply group) {
+        return GroupIds.replaces(UUID.fromString(group.getGroupId()), groupId)
+                ? Optional.of(
+                        ("coordinator %s was removed from the pool by a recovery; " + REJOIN)
+                                .formatted(id, gateway))
+                : Optional.empty();
+    }
+
+    private Optional<String> otherLeader(GroupReply group) {
+        return group.getGroupId().equals(groupId.toString())
+                        && group.getLeaderId().equals(group.getCoordinatorId())
+                ? Optional.of(
+                        "the pool still has a majority, which %s leads: start this coordinator with 'sahkar coordinator'"
+                                .formatted(group.getLeaderId()))
+                : Optional.empty();
     }
 
     @Override
     public void close() {
-        thread.interrupt();
+        loop.close();
     }
 }

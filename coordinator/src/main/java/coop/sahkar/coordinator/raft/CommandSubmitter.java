@@ -174,13 +174,12 @@ final class CommandSubmitter {
         } catch (TimeoutException e) {
             future.cancel(true);
             throw new LogUnavailableException(
-                    "no majority of the coordinators could be reached in %.0f s"
-                            .formatted(totalMillis / 1e3),
+                    "no majority of the coordinators could be reached in %.0f s; %s"
+                            .formatted(totalMillis / 1e3, LogUnavailableException.QUORUM_ADVICE),
                     e);
         } catch (ExecutionException e) {
             throw new LogUnavailableException(
-                    "the coordinators have no quorum; an operator must start those that are offline",
-                    e);
+                    "the coordinators have no quorum; " + LogUnavailableException.QUORUM_ADVICE, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new LogUnavailableException("interrupted while writing to the replicated log", e);

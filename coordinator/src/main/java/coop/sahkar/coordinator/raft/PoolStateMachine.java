@@ -64,6 +64,7 @@ final class PoolStateMachine extends BaseStateMachine {
     private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Throwable> broken = new CompletableFuture<>();
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
+    private final CompletableFuture<RaftProbe> probe = new CompletableFuture<>();
     private final Object progress = new Object();
     private final SegmentStore segments;
     private final RaftFolder folder;
@@ -291,17 +292,7 @@ final class PoolStateMachine extends BaseStateMachine {
     @Override
     public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
         var entry = transaction.getLogEntry();
-        ByteString data = entry.getStateMachineLogEntry().getLogData();
-        LoggedCommand logged = read(data);
-        Outcome outcome =
-                Transition.apply(
-                        state,
-                        new LoggedCommand(
-                                logged.id(),
-                                logged.command(),
-                                entry.getIndex(),
-                                logged.atMillis()));
-        writeSealedSegment(outcome.state());
+        Outcome outcome = apply(state, entry);
         appliedIndex.advance(entry.getIndex());
         state = outcome.state();
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
@@ -310,13 +301,28 @@ final class PoolStateMachine extends BaseStateMachine {
         return CompletableFuture.completedFuture(message(OutcomeCodec.write(outcome.refusal())));
     }
 
+    /** Returns the outcome of a command's entry, and stores any segment that it seals. */
+    Outcome apply(PoolState before, LogEntryProto entry) {
+        LoggedCommand logged = read(entry.getStateMachineLogEntry().getLogData());
+        Outcome outcome =
+                Transition.apply(
+                        before,
+                        new LoggedCommand(
+                                logged.id(),
+                                logged.command(),
+                                entry.getIndex(),
+                                logged.atMillis()));
+        writeSealedSegment(before, outcome.state());
+        return outcome;
+    }
+
     /**
      * Makes a segment durable before the state, and thus any snapshot, omits its entries. A failure
      * stops this coordinator like an unwritable log, and its next start applies the entry again.
      */
-    private void writeSealedSegment(PoolState next) {
+    private void writeSealedSegment(PoolState before, PoolState next) {
         try {
-            segments.writeSealed(state.governance().record(), next.governance().record());
+            segments.writeSealed(before.governance().record(), next.governance().record());
         } catch (IOException e) {
             broken.complete(e);
             throw new UncheckedIOException(e);
@@ -348,7 +354,14 @@ final class PoolStateMachine extends BaseStateMachine {
      */
     @Override
     public CompletableFuture<Message> query(Message request) {
-        return CompletableFuture.completedFuture(Message.EMPTY);
+        return request.getContent().isEmpty()
+                ? CompletableFuture.completedFuture(Message.EMPTY)
+                : probe.thenCompose(local -> local.serve(request));
+    }
+
+    /** Sets what serves the reads that are not empty. */
+    void setProbe(RaftProbe local) {
+        probe.complete(local);
     }
 
     static Message message(byte[] bytes) {

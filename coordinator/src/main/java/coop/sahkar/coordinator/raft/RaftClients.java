@@ -135,14 +135,22 @@ final class RaftClients implements AutoCloseable {
      * closes it.
      */
     RaftClient newAdminClient(Collection<RaftPeer> members) {
-        RaftProperties adminProperties = new RaftProperties(properties);
-        RaftClientConfigKeys.Rpc.setRequestTimeout(
-                adminProperties, RaftSettings.millis(time.stretch(RECONFIGURE_TIMEOUT_MILLIS)));
         RetryPolicy limitedRetries =
                 RetryPolicies.retryUpToMaximumCountWithFixedSleep(
                         Math.toIntExact(time.stretch(RECONFIGURE_ATTEMPTS)),
                         RaftSettings.millis(RETRY_MILLIS));
-        return build(adminProperties, List.copyOf(members), limitedRetries);
+        return build(withTimeout(RECONFIGURE_TIMEOUT_MILLIS), List.copyOf(members), limitedRetries);
+    }
+
+    /** Creates a client for one server that does not retry. The caller closes it. */
+    RaftClient newProbeClient(RaftPeer peer, int timeoutMillis) {
+        return build(withTimeout(timeoutMillis), List.of(peer), RetryPolicies.noRetry());
+    }
+
+    private RaftProperties withTimeout(int millis) {
+        RaftProperties copy = new RaftProperties(properties);
+        RaftClientConfigKeys.Rpc.setRequestTimeout(copy, RaftSettings.millis(time.stretch(millis)));
+        return copy;
     }
 
     private RaftClient build(List<RaftPeer> members) {

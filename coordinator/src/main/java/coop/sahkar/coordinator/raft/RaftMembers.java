@@ -10,6 +10,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
@@ -56,6 +57,7 @@ public final class RaftMembers {
     private final RaftNode node;
     private final RaftServer server;
     private final RaftClients clients;
+    private final RaftProbe probe;
     private final Runnable writeNoOp;
     private final Time realTime;
 
@@ -94,11 +96,13 @@ public final class RaftMembers {
             RaftNode node,
             RaftServer server,
             RaftClients clients,
+            RaftProbe probe,
             Runnable writeNoOp,
             Time realTime) {
         this.node = node;
         this.server = server;
         this.clients = clients;
+        this.probe = probe;
         this.writeNoOp = writeNoOp;
         this.realTime = realTime;
     }
@@ -134,22 +138,39 @@ public final class RaftMembers {
     }
 
     /**
-     * Tells a joining node where a member is now. Ratis keeps the first address that it learns for
-     * a peer, and the log may begin with one that a sole member has left since.
+     * Checks that this coordinator has its configured address. Only a sole member may move; the
+     * next join writes its new address to the configuration.
+     *
+     * @throws LogUnavailableException if the others dial another address
      */
-    public void addAddress(String id, String raft) {
-        server.getServerRpc()
-                .addRaftPeers(RaftPeer.newBuilder().setId(id).setAddress(raft).build());
+    public void requireConfiguredAddress() {
+        Collection<RaftPeer> members = peers();
+        for (RaftPeer peer : members) {
+            if (members.size() > 1 && peer.getId().equals(node.peerId())) {
+                node.requireAddress(peer.getAddress());
+            }
+        }
+    }
+
+    /** Returns why this coordinator cannot reach another's Raft address; empty if it can. */
+    public Optional<String> probe(String id, String raft) {
+        return probe.error(RaftNode.peer(id, raft));
+    }
+
+    /** Returns why a member cannot reach the target; empty if it can. */
+    public Optional<String> probeFrom(String id, String raft, RaftNode.Address target) {
+        return probe.error(RaftNode.peer(id, raft), RaftNode.peer(target));
     }
 
     /**
      * Adds a member and returns once it has caught up and votes. Does nothing if it is already a
      * member.
      *
+     * @param checked the ids of the members whose connections with the new one were tested
      * @throws LogUnavailableException if the change fails or the id is in use at another address
      */
-    public void add(RaftNode.Address newMember) {
-        List<RaftPeer> current = List.copyOf(peers());
+    public void add(RaftNode.Address newMember, List<String> checked) {
+        List<RaftPeer> current = peersOf(node, division().getRaftConf());
         RaftPeer peer = RaftNode.peer(newMember);
         for (RaftPeer known : current) {
             if (known.getId().equals(peer.getId())) {
@@ -161,7 +182,11 @@ public final class RaftMembers {
                                 .formatted(newMember.id(), known.getAddress()));
             }
         }
-        List<RaftPeer> next = new ArrayList<>(peersOf(node, division().getRaftConf()));
+        if (!current.stream().allMatch(member -> checked.contains(member.getId().toString()))) {
+            throw new LogUnavailableException(
+                    "another coordinator has just joined: repeat the command");
+        }
+        List<RaftPeer> next = new ArrayList<>(current);
         next.add(peer);
         reconfigure(current, next);
     }
@@ -170,7 +195,7 @@ public final class RaftMembers {
      * Removes a member, first transferring leadership if it is the leader. Does nothing if it is
      * not a member.
      *
-     * @throws LogUnavailableException if the change fails or it is the only member
+     * @throws LogUnavailableException if the change fails or would leave no quorum
      */
     public void remove(String id) {
         List<RaftPeer> current = List.copyOf(peers());
@@ -183,6 +208,7 @@ public final class RaftMembers {
             throw new LogUnavailableException(
                     "%s is the only coordinator: stop it instead of removing it".formatted(id));
         }
+        QuorumCheck.beforeRemoval(probe, id, current, next);
         moveLeadershipFrom(id);
         reconfigure(current, next);
     }
@@ -210,17 +236,7 @@ public final class RaftMembers {
     public void transferLeadership(String id) {
         View view = view();
         String leader = view.leaderId();
-        RaftPeerId target =
-                view.members().stream()
-                        .filter(member ->
-                                id.isEmpty() ? !member.id().equals(leader) : member.id().equals(id))
-                        .max(Comparator.comparingLong(Member::commitIndex))
-                        .map(member -> RaftPeerId.valueOf(member.id()))
-                        .orElseThrow(() ->
-                                new LogUnavailableException(
-                                        id.isEmpty()
-                                                ? "there is no other coordinator to lead"
-                                                : "no coordinator is called " + id));
+        RaftPeerId target = transferTarget(view, id);
         if (target.toString().equals(leader)) {
             return;
         }
@@ -232,6 +248,33 @@ public final class RaftMembers {
             throw unavailable("leadership could not be transferred", e);
         }
         awaitLeader(target.toString());
+    }
+
+    /** Selects a member that responds, because a transfer blocks writes until it times out. */
+    private RaftPeerId transferTarget(View view, String id) {
+        List<RaftPeer> candidates =
+                view.members().stream()
+                        .filter(member ->
+                                id.isEmpty()
+                                        ? !member.id().equals(view.leaderId())
+                                        : member.id().equals(id))
+                        .sorted(Comparator.comparingLong(Member::commitIndex).reversed())
+                        .map(member -> RaftNode.peer(member.id(), member.raft()))
+                        .toList();
+        if (candidates.isEmpty()) {
+            throw new LogUnavailableException(
+                    id.isEmpty()
+                            ? "there is no other coordinator to lead"
+                            : "no coordinator is called " + id);
+        }
+        return candidates.stream()
+                .filter(peer -> probe.error(peer).isEmpty())
+                .map(RaftPeer::getId)
+                .findFirst()
+                .orElseThrow(() ->
+                        new LogUnavailableException(
+                                "leadership was not transferred, because there is no response from %s: 'sahkar coordinator status' shows which coordinators run"
+                                        .formatted(QuorumCheck.names(candidates))));
     }
 
     /**
@@ -396,7 +439,7 @@ public final class RaftMembers {
         return division().getRaftConf().getCurrentPeers();
     }
 
-    private RaftServer.Division division() {
+    RaftServer.Division division() {
         try {
             return server.getDivision(node.group());
         } catch (IOException e) {

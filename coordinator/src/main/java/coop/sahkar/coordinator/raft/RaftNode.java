@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.util.List;
 import java.util.UUID;
 import org.apache.ratis.protocol.RaftGroup;
@@ -18,6 +19,8 @@ import org.apache.ratis.protocol.RaftPeerId;
  * @param alone whether it is assumed to be the only member and need not wait for others
  */
 public record RaftNode(UUID groupId, Address self, List<Address> initialMembers, boolean alone) {
+    public static final int DEFAULT_PORT = 7312;
+
     /**
      * A coordinator's Raft address.
      *
@@ -41,6 +44,19 @@ public record RaftNode(UUID groupId, Address self, List<Address> initialMembers,
         }
     }
 
+    /**
+     * Checks that this coordinator listens where the other members dial it.
+     *
+     * @throws LogUnavailableException if it does not
+     */
+    public void requireAddress(String expected) {
+        if (!expected.equals(self.endpoint())) {
+            throw new LogUnavailableException(
+                    "the other coordinators expect the Raft endpoint of %1$s at %2$s, not at %3$s: start it with --raft-listen %2$s. To move it, run 'sahkar coordinator remove %1$s' and join again with an empty --data"
+                            .formatted(self.id(), expected, self.endpoint()));
+        }
+    }
+
     RaftPeerId peerId() {
         return RaftPeerId.valueOf(self.id());
     }
@@ -54,6 +70,10 @@ public record RaftNode(UUID groupId, Address self, List<Address> initialMembers,
     }
 
     static RaftPeer peer(Address address) {
-        return RaftPeer.newBuilder().setId(address.id()).setAddress(address.endpoint()).build();
+        return peer(address.id(), address.endpoint());
+    }
+
+    static RaftPeer peer(String id, String endpoint) {
+        return RaftPeer.newBuilder().setId(id).setAddress(endpoint).build();
     }
 }

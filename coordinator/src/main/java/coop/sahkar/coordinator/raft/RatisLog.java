@@ -69,6 +69,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private final RaftServer server;
     private final PoolStateMachine machine;
     private final RaftClients clients;
+    private final PeerAddresses addresses;
     private final CommandSubmitter submitter;
     private final Supplier<CommandId> ids;
     private final CompletableFuture<LogBrokenException> failure = new CompletableFuture<>();
@@ -97,6 +98,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         this.ids = ids;
         this.clients = new RaftClients(node, properties, parameters, time);
         this.submitter = new CommandSubmitter(clients, machine, failure, this::leaderId, realTime);
+        this.addresses = new PeerAddresses(node, server);
+        machine.setProbe(probe());
         machine.onMembershipChange(this::refreshPeers);
         refreshPeers();
         var _ =
@@ -262,6 +265,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         try {
             RaftServer.Division division = server.getDivision(node.group());
             clients.updatePeers(RaftMembers.peersOf(node, division.getRaftConf()));
+            addresses.refresh();
         } catch (IOException | RuntimeException e) {
             LOG.debug("the members are not known yet", e);
         }
@@ -269,7 +273,11 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     /** Returns the membership operations of this Raft group. */
     public RaftMembers members() {
-        return new RaftMembers(node, server, clients, this::latest, realTime);
+        return new RaftMembers(node, server, clients, probe(), this::latest, realTime);
+    }
+
+    RaftProbe probe() {
+        return new RaftProbe(node, clients, addresses);
     }
 
     private static RaftServer startServer(
@@ -393,9 +401,10 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             long remainingMillis = TimeUnit.NANOSECONDS.toMillis(deadline - realTime.nanoTime());
             if (remainingMillis <= 0) {
                 throw new LogUnavailableException(
-                        ("no majority of the coordinators could be reached in %d s: start "
-                                        + "the others, or check the peers' addresses")
-                                .formatted(time.stretch(timeoutMillis) / 1000));
+                        "no majority of the coordinators could be reached in %d s; %s"
+                                .formatted(
+                                        time.stretch(timeoutMillis) / 1000,
+                                        LogUnavailableException.QUORUM_ADVICE));
             }
             if (realTime.nanoTime() - probeAt > 0) {
                 requireWritable(directory);

@@ -44,8 +44,10 @@ final class ReadBarriers {
         try {
             if (!lock.tryLock(timeoutMillis, TimeUnit.MILLISECONDS)) {
                 throw new LogUnavailableException(
-                        "no majority of the coordinators could be reached in %d s"
-                                .formatted(timeoutMillis / 1000));
+                        "no majority of the coordinators could be reached in %d s; %s"
+                                .formatted(
+                                        timeoutMillis / 1000,
+                                        LogUnavailableException.QUORUM_ADVICE));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

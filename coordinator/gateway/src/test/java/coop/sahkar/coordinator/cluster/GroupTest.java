@@ -9,13 +9,16 @@ import com.linecorp.armeria.client.WebClient;
 import com.linecorp.armeria.common.AggregatedHttpResponse;
 import com.linecorp.armeria.common.auth.AuthToken;
 import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.QuorumRecovery;
 import coop.sahkar.coordinator.RecordFixtures;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
@@ -32,6 +35,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Restore;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.RemovedException;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -47,6 +51,7 @@ import coop.sahkar.proto.v1.GetCheckpointResponse;
 import coop.sahkar.proto.v1.GetEntriesRequest;
 import coop.sahkar.proto.v1.GroupMember;
 import coop.sahkar.proto.v1.GroupReply;
+import coop.sahkar.proto.v1.JoinRequest;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.proto.v1.TransferRequest;
@@ -58,6 +63,7 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.net.InetAddress;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -68,6 +74,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.apache.ratis.util.MD5FileUtil;
@@ -167,6 +176,143 @@ class GroupTest {
             start("b", "");
             everyMemberWrites("returned");
         }
+    }
+
+    @Test
+    void changesThatWouldCostTheQuorumAreRefused() throws IOException {
+        startThree();
+        stop("c");
+        assertThatThrownBy(() -> remove("a", "b"))
+                .hasMessageContaining("first run 'sahkar coordinator remove c'");
+        TransferRequest toC = TransferRequest.newBuilder().setId("c").build();
+        assertThatThrownBy(() -> call("a", stub -> stub.transfer(toC)))
+                .hasMessageContaining("no response from c at");
+        assertThatThrownBy(() -> start("d", node("b").address()))
+                .hasMessageContaining("coordinator c cannot be reached")
+                .hasMessageEndingWith("sahkar coordinator remove c");
+        assertThatThrownBy(() -> start("d", ""))
+                .hasMessageContaining("has not joined its pool yet");
+        String raft = raftAddress("c");
+        Files.delete(directory.resolve("c/surroundings"));
+        assertThatThrownBy(() -> start("c", "")).hasMessageContaining("--raft-listen " + raft);
+        assertThat(members("a")).containsExactly("a", "b", "c");
+        everyMemberWrites("refused");
+
+        remove("a", "c");
+        // An older release sends no checked members.
+        JoinRequest wrongAddress =
+                JoinRequest.newBuilder()
+                        .setId("e")
+                        .setRaft(raftAddress("b"))
+                        .setKnowsLevel(FeatureLevel.SUPPORTED)
+                        .build();
+        assertThatThrownBy(() -> call("a", stub -> stub.join(wrongAddress)))
+                .hasMessageContaining("coordinator b responds there");
+        start("d", node("b").address());
+        nodes.put("c", open("c", directory.resolve("moved"), node("a").address()));
+        everyMemberWrites("joined");
+        stop("c");
+        stop("d");
+        assertThatThrownBy(() -> remove("a", "d"))
+                .hasMessageContaining("sahkar coordinator recover");
+    }
+
+    @Test
+    void aSurvivorRecoversItsWholeLogAndFormerMembersStop() throws IOException {
+        startThree();
+        everyMemberWrites("before");
+        assertThatThrownBy(() -> recover("a")).hasMessageContaining("is running");
+        stop("c");
+        assertThatThrownBy(() -> recover("c")).hasMessageContaining("still has a majority");
+        call("a", stub -> stub.transfer(TransferRequest.newBuilder().setId("a").build()));
+        stop("b");
+        PoolState before = node("a").coordinator().pool().state();
+        appendWithoutQuorum("a", "uncommitted");
+        int gatewayPort = node("a").gateway().port();
+        stop("a");
+
+        Path data = directory.resolve("a");
+        Identity old = Identity.read(data).orElseThrow();
+        assertThat(recover("a")).containsExactly("b", "c");
+        undoLogSwitch(data);
+        old.write(data); // interrupted before the commit point
+        assertThat(recover("a")).containsExactly("b", "c");
+        undoLogSwitch(data); // interrupted after it
+        assertThat(recover("a")).isEmpty();
+
+        nodes.put("a", open("a", data, "", gatewayPort));
+        PoolState after = node("a").coordinator().pool().state();
+        assertThat(after.accounts().keys()).hasSize(3).isEqualTo(before.accounts().keys());
+        assertThat(after.workers()).containsKey("uncommitted");
+        assertThatThrownBy(() -> recover("b")).hasMessageContaining("by a recovery");
+        try (ExecutorService together = Executors.newVirtualThreadPerTaskExecutor()) {
+            assertThat(
+                            Stream.of("b", "c")
+                                    .map(id -> together.submit(() -> exitMessage(id)))
+                                    .toList())
+                    .allSatisfy(exit -> assertThat(exit.get()).contains("by a recovery"));
+        }
+        start("d", node("a").address());
+        everyMemberWrites("recovered");
+        await().untilAsserted(() -> assertThat(knownCoordinators("d")).containsOnlyKeys("a", "d"));
+    }
+
+    /**
+     * The first one has long timeouts, so that it remains the leader for a while without a quorum.
+     */
+    private void startThree() throws IOException {
+        time = TestDefaults.TIME;
+        nodes.put("a", open("a", directory.resolve("a"), "", FreePort.pick()));
+        time = Fixtures.ELECTION_TIME;
+        start("b", node("a").address());
+        start("c", node("b").address());
+        await().untilAsserted(this::allKnowEachOther);
+    }
+
+    private void appendWithoutQuorum(String leader, String worker) {
+        ReplicatedLog log = (ReplicatedLog) node(leader).coordinator().pool();
+        var _ =
+                CompletableFuture.runAsync(
+                        () ->
+                                log.propose(
+                                        new Command.RegisterWorker(Fixtures.worker(worker, 1, 1))),
+                        Thread::startVirtualThread);
+        await().untilAsserted(() -> {
+            try (Stream<Path> files = Files.walk(directory.resolve(leader).resolve("log"))) {
+                assertThat(files.filter(file -> file.toString().contains("log_inprogress")))
+                        .anySatisfy(file ->
+                                assertThat(file)
+                                        .content(StandardCharsets.ISO_8859_1)
+                                        .contains(worker));
+            }
+        });
+    }
+
+    private static void undoLogSwitch(Path data) throws IOException {
+        Files.move(data.resolve("log"), data.resolve("log.staged"));
+        Files.move(data.resolve("log.before-recovery"), data.resolve("log"));
+    }
+
+    /** Starts a former member, which stops during or after its start. */
+    private String exitMessage(String id) {
+        try (Node former = open(id, directory.resolve(id), "")) {
+            await().until(() -> former.coordinator().removed().isDone());
+            return former.coordinator().removed().join();
+        } catch (CoordinatorException e) {
+            return String.valueOf(e.getMessage());
+        }
+    }
+
+    private List<String> recover(String id) {
+        return QuorumRecovery.recover(directory.resolve(id), _ -> {}, time);
+    }
+
+    private void remove(String through, String id) {
+        call(through, stub -> stub.remove(RemoveRequest.newBuilder().setId(id).build()));
+    }
+
+    private String raftAddress(String id) {
+        return LastKnownMembership.read(directory.resolve(id)).orElseThrow().raftEndpoint();
     }
 
     private void everyMemberWrites(String step) {
@@ -449,6 +595,10 @@ class GroupTest {
     }
 
     private Node open(String id, Path data, String joinThrough) {
+        return open(id, data, joinThrough, 0);
+    }
+
+    private Node open(String id, Path data, String joinThrough, int gatewayPort) {
         Optional<LastKnownMembership> before = LastKnownMembership.read(data);
         int port =
                 before.map(b -> Integer.parseInt(b.raftEndpoint().replaceFirst(".*:", "")))
@@ -460,7 +610,9 @@ class GroupTest {
                         joinThrough.isEmpty() ? options : options.withJoinAddress(joinThrough),
                         time);
         Gateway gateway =
-                Gateway.start(coordinator, GatewayOptions.defaults().withAddress("127.0.0.1", 0));
+                Gateway.start(
+                        coordinator,
+                        GatewayOptions.defaults().withAddress("127.0.0.1", gatewayPort));
         coordinator.announce("127.0.0.1:" + gateway.port());
         return new Node(coordinator, gateway);
     }

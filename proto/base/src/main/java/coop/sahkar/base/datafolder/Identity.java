@@ -11,7 +11,7 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The owner of a data directory, stored in its {@code identity} file; never changed once written.
+ * The owner of a data directory, stored in its {@code identity} file; only a recovery changes it.
  *
  * @param id the coordinator's id
  * @param groupId the Raft group id

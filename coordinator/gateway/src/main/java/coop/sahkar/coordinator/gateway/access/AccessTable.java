@@ -360,6 +360,7 @@ public final class AccessTable {
                     row("Manage the cluster, take a backup", COORDINATOR_NODE)
                             .grpc(
                                     ClusterGrpc.getJoinMethod(),
+                                    ClusterGrpc.getRestartCommandMethod(),
                                     ClusterGrpc.getRemoveMethod(),
                                     ClusterGrpc.getTransferMethod(),
                                     ClusterGrpc.getBackupMethod()),

@@ -37,10 +37,10 @@ public enum Advice {
             "check with 'sahkar coordinator status' whether it reaches a majority",
             "ask the pool's operator whether it reaches a majority"),
     RESTORE_MAJORITY(
-            "start the coordinators that are down; 'sahkar coordinator status' lists them",
+            "start the coordinators that are down; 'sahkar coordinator status' lists them, and 'sahkar coordinator recover' helps if they are lost for good",
             "ask the pool's operator to start the coordinators that are down"),
     FIND_STOPPED_COORDINATORS(
-            "sahkar coordinator status; start those that are down",
+            "sahkar coordinator status; start those that are down, or see sahkar coordinator recover --help if a majority is lost for good",
             "ask the pool's operator to start those that are down"),
     BACK_UP(
             "sahkar coordinator backup FILE; see --backup for daily backups",

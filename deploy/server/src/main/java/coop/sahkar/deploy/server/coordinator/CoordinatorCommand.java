@@ -42,6 +42,7 @@ import picocli.CommandLine.Parameters;
             RenewCommand.class,
             BackupCommand.class,
             RestoreCommand.class,
+            RecoverCommand.class,
         },
         description = {
             "Run a coordinator and its gateway.",
@@ -127,7 +128,7 @@ public final class CoordinatorCommand extends Subcommand {
             description = {
                 "Join a pool as an additional coordinator, and run.",
                 "",
-                "In a co-operative with certificates, pass --join with a token from 'sahkar identity token --role coordinator'. The new coordinator copies the log before it counts toward the majority. Run three or five: with two, both must be up. All coordinators must be able to reach each other's --raft-listen addresses.",
+                "In a co-operative with certificates, pass --join with a token from 'sahkar identity token --role coordinator'. The new coordinator copies the log before it counts toward the majority. Run three or five: with two, both must be up. All coordinators must be able to reach each other's --raft-listen addresses; if they cannot, this changes nothing and prints what to run.",
                 ""
             },
             footer = {
@@ -172,7 +173,11 @@ public final class CoordinatorCommand extends Subcommand {
                             "The coordinator at %s requires TLS: join with --join FILE and a token from 'sahkar identity token --role coordinator' on its machine."
                                     .formatted(gateway));
                 }
-                return runner.run(newId, gateway.toString(), out(), this::note);
+                try {
+                    return runner.run(newId, gateway.toString(), out(), this::note);
+                } catch (CommandFailure e) {
+                    throw runner.withRetryCommand(e, arguments(), gateway);
+                }
             } catch (IllegalArgumentException e) {
                 throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
             }
@@ -227,7 +232,7 @@ public final class CoordinatorCommand extends Subcommand {
             description = {
                 "Remove a coordinator from the pool permanently.",
                 "",
-                "If it is running, it exits. If it was lost with its data, removing it stops the others from waiting for it; then join a new coordinator under a different id.",
+                "If it is running, it exits. If it was lost with its data, removing it stops the others from waiting for it; then join a new coordinator under a different id. A removal that would leave no running majority is refused.",
                 ""
             })
     static final class Remove extends Subcommand {

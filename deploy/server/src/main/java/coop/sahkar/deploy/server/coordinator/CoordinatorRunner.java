@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.server.coordinator;
 
+import com.google.common.base.Throwables;
 import coop.sahkar.base.LlamaArchive;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CaBootstrap;
@@ -10,11 +11,13 @@ import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.coordinator.BackupLoop;
 import coop.sahkar.coordinator.BackupStore;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.cluster.JoinRefusedException;
 import coop.sahkar.coordinator.copies.ModelCopies;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.alerts.AlertLoop;
@@ -198,7 +201,7 @@ public final class CoordinatorRunner {
     private boolean forHome;
 
     /** Whether the coordinator has begun to serve. */
-    private boolean started;
+    private volatile boolean started;
 
     /** The clock, with the timeout factor from the command line. */
     Time time() {
@@ -351,6 +354,26 @@ public final class CoordinatorRunner {
         }
     }
 
+    /**
+     * Adds the command that repeats a refused join to its error; returns any other error as it is.
+     */
+    CommandFailure withRetryCommand(
+            CommandFailure failure, List<String> typed, CoordinatorAddress seed) {
+        if (!(Throwables.getRootCause(failure) instanceof JoinRefusedException refusal)) {
+            return failure;
+        }
+        int port = resolveRaftEndpoint(LastKnownMembership.read(dataPath())).port();
+        Endpoint routable =
+                refusal.needsRoutableAddress() ? SuggestedCommands.facing(seed, port) : null;
+        return new CommandFailure(
+                failure.exitCode(),
+                "%s\nRepeat the join on this machine with:\n  %s"
+                        .formatted(
+                                refusal.getMessage(),
+                                SuggestedCommands.repeatJoin(typed, data, routable)),
+                failure);
+    }
+
     /** The id from the command line, the data folder or the certificate, in that order. */
     private String resolveId(String defaultId) {
         if (id != null) {
@@ -397,10 +420,7 @@ public final class CoordinatorRunner {
         try (ResourceScope lifetime = new ResourceScope()) {
             CoordinatorOptions options = options(folder, addresses, defaultId, seedAddress);
             Logging.addLogFile(data.createFolder("logs"), "coordinator");
-            if (options.startTimeoutMillis() == QUORUM_TIMEOUT_MILLIS) {
-                note.accept("waiting for a majority of the coordinators ...");
-            }
-            Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
+            Coordinator coordinator = start(options, time, lifetime, note);
             Optional<HomeMachine> home = issueCertificate(coordinator, note).map(lifetime::add);
             certificates.save(folder);
             GatewayOptions gatewayOptions =
@@ -431,6 +451,33 @@ public final class CoordinatorRunner {
                     exitCodeFor(e.getCause()), DamageAdvice.explain(e, folder, backupFolder()), e);
         }
         return ExitCode.OK;
+    }
+
+    /** Starts the coordinator. A new member that stops before it serves gives up its vote. */
+    private Coordinator start(
+            CoordinatorOptions options, Time time, ResourceScope lifetime, Consumer<String> note) {
+        if (options.startTimeoutMillis() == QUORUM_TIMEOUT_MILLIS) {
+            note.accept(
+                    "waiting for a majority of the coordinators (if it is lost for good, see 'sahkar coordinator recover --help') ...");
+        } else if (options.joinAddress() != null) {
+            note.accept(
+                    "testing the connections to the other coordinators, and copying their log ...");
+        }
+        Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
+        coordinator.setRestartCommand(at -> SuggestedCommands.startWithRoutableRaft(data, at));
+        if (options.joinAddress() != null
+                && !coordinator.pool().state().cluster().coordinators().containsKey(options.id())) {
+            AutoCloseable undoJoin =
+                    () -> {
+                        if (!started) {
+                            coordinator.leave();
+                            note.accept(
+                                    "This coordinator has left the pool again; you can repeat the join.");
+                        }
+                    };
+            var _ = lifetime.add(undoJoin);
+        }
+        return coordinator;
     }
 
     /** Returns a home pool's PC, which keeps the certificate's names up to date from then on. */

@@ -148,6 +148,14 @@ public final class HomeCommand extends Subcommand {
                     "Offer this folder's GGUF files on the page /operate. Default: the previous folder, initially none; 'off' returns to that.")
     private @Nullable String publishFrom;
 
+    @Option(
+            names = "--raft-listen",
+            paramLabel = "HOST:PORT",
+            converter = Endpoint.Converter.class,
+            description =
+                    "Address for Raft replication, which further coordinators must reach. Default: the previous address, initially loopback.")
+    private @Nullable Endpoint raft;
+
     @Override
     public Integer call() throws IOException, InterruptedException {
         Path folder = data.path("coordinator");
@@ -165,7 +173,8 @@ public final class HomeCommand extends Subcommand {
             HomeWorker worker = lifetime.add(new HomeWorker(commonOptions(), this::print));
             HomePool pool =
                     lifetime.add(
-                            new HomePool(folder, settings, founder, commonOptions(), this::print));
+                            new HomePool(
+                                    folder, settings, founder, coordinatorOptions(), this::print));
             PendingModel pending =
                     lifetime.add(
                             new PendingModel(data.path(""), model, commonOptions(), this::print));
@@ -367,6 +376,13 @@ public final class HomeCommand extends Subcommand {
         return account != null
                 ? account.strip()
                 : user.matches(Account.NAME_REGEX) ? user : "founder";
+    }
+
+    private List<String> coordinatorOptions() {
+        return Stream.concat(
+                        commonOptions().stream(),
+                        Stream.ofNullable(raft).map(at -> "--raft-listen=" + at))
+                .toList();
     }
 
     private List<String> commonOptions() {
