@@ -3,7 +3,6 @@ package coop.sahkar.deploy.lab.command;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
-import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.model.ModelFile;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -341,7 +340,6 @@ final class FaultsCommand extends Subcommand {
             pool.useRemoteCodecs();
             Path launcher = SahkarHome.launcher();
             pool.serve(launcher, model(pool), workerConfig(faultType), STAGES, this::reportStep);
-            InferenceClient client = lifetime.add(pool.client());
             FaultPrompt promptStyle =
                     modelOptions == null || modelOptions.file == null
                             ? FaultPrompt.REPEATED
@@ -349,7 +347,6 @@ final class FaultsCommand extends Subcommand {
             return lifetime.add(
                             new FaultBench(
                                     pool,
-                                    client,
                                     promptStyle,
                                     faultType,
                                     tokens,

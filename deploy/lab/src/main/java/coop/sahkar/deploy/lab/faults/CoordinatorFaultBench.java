@@ -3,7 +3,9 @@ package coop.sahkar.deploy.lab.faults;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.server.judge.CompletionVerifier;
+import coop.sahkar.deploy.server.judge.TokenRecorder;
 import coop.sahkar.deploy.server.judge.VerdictSummary;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GroupReply;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -26,6 +28,7 @@ public final class CoordinatorFaultBench {
     private static final int MAX_DOWNTIME_MILLIS = 2_000;
 
     private final ClusterPool pool;
+    private final TokenRecorder recorder = new TokenRecorder();
     private final int concurrency;
     private final int tokens;
     private final RandomGenerator random;
@@ -80,7 +83,8 @@ public final class CoordinatorFaultBench {
         List<InferenceClient> clients = clients();
         try (LogWriteProbe commands = new LogWriteProbe(pool, step)) {
             GenerationLoad load =
-                    new GenerationLoad(clients, pool.modelId(), concurrency, tokens, step);
+                    new GenerationLoad(
+                            clients, recorder, pool.modelId(), concurrency, tokens, step);
             load.start();
             step.accept("generating baseline completions without kills");
             awaitCompletions(load, campaign.baselineCompletions());
@@ -131,7 +135,8 @@ public final class CoordinatorFaultBench {
                                 verifier.judge(
                                         sample.request(),
                                         sample.baselineTexts(),
-                                        sample.completion()))
+                                        sample.text(),
+                                        sample.tokens()))
                         .toList());
     }
 
@@ -158,7 +163,7 @@ public final class CoordinatorFaultBench {
         List<InferenceClient> clients = new ArrayList<>();
         List<String> gateways = new ArrayList<>(pool.gateways());
         for (int i = 0; i < pool.gateways().size(); i++) {
-            clients.add(InferenceClient.builder().addresses(gateways).build());
+            clients.add(recorder.client(gateways, Time.system()));
             Collections.rotate(gateways, 1);
         }
         return clients;

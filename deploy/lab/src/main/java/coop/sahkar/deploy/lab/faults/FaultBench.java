@@ -10,6 +10,7 @@ import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.deploy.server.judge.CompletionVerifier;
+import coop.sahkar.deploy.server.judge.TokenRecorder;
 import coop.sahkar.deploy.server.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.RepairStatus;
@@ -65,6 +66,7 @@ public final class FaultBench implements AutoCloseable {
     private static final int RECOMPUTED_ROWS_THRESHOLD = 8;
 
     private final DemoPool pool;
+    private final TokenRecorder recorder = new TokenRecorder();
     private final InferenceClient client;
     private final ManagedChannel channel;
     private final FaultPrompt promptStyle;
@@ -133,14 +135,13 @@ public final class FaultBench implements AutoCloseable {
      */
     public FaultBench(
             DemoPool pool,
-            InferenceClient client,
             FaultPrompt promptStyle,
             FaultType faultType,
             int tokens,
             RandomGenerator random,
             Consumer<String> step) {
         this.pool = pool;
-        this.client = client;
+        this.client = recorder.client(List.of(pool.address()), pool.time());
         this.channel = NettyChannelBuilder.forTarget(pool.address()).usePlaintext().build();
         this.promptStyle = promptStyle;
         this.faultType = faultType;
@@ -281,7 +282,12 @@ public final class FaultBench implements AutoCloseable {
         return generation
                 .completion()
                 .map(completion ->
-                        new CompletionVerifier(channel).judge(request, baseline.text(), completion))
+                        new CompletionVerifier(channel)
+                                .judge(
+                                        request,
+                                        baseline.text(),
+                                        completion.text(),
+                                        recorder.tokensOf(completion)))
                 .orElseGet(Verdict.Same::new); // A failed generation has no text to judge.
     }
 
@@ -400,6 +406,7 @@ public final class FaultBench implements AutoCloseable {
 
     @Override
     public void close() {
+        client.close();
         channel.shutdownNow();
     }
 

@@ -7,6 +7,7 @@ import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
+import coop.sahkar.deploy.server.judge.TokenRecorder;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -28,6 +29,7 @@ final class GenerationLoad {
     private static final int MAX_DIVERGED_SAMPLES = 200;
 
     private final List<InferenceClient> clients;
+    private final TokenRecorder recorder;
     private final String modelId;
     private final int concurrency;
     private final int tokens;
@@ -58,7 +60,10 @@ final class GenerationLoad {
      * @param baselineTexts the baseline texts for that request
      */
     record DivergedSample(
-            InferenceRequest request, List<String> baselineTexts, Completion completion) {
+            InferenceRequest request,
+            List<String> baselineTexts,
+            String text,
+            List<Integer> tokens) {
         DivergedSample {
             baselineTexts = List.copyOf(baselineTexts);
         }
@@ -95,11 +100,13 @@ final class GenerationLoad {
      */
     GenerationLoad(
             List<InferenceClient> clients,
+            TokenRecorder recorder,
             String modelId,
             int concurrency,
             int tokens,
             Consumer<String> step) {
         this.clients = clients;
+        this.recorder = recorder;
         this.modelId = modelId;
         this.concurrency = concurrency;
         this.tokens = tokens;
@@ -225,7 +232,11 @@ final class GenerationLoad {
         counters.diverged++;
         if (divergedSamples.size() < MAX_DIVERGED_SAMPLES) {
             divergedSamples.add(
-                    new DivergedSample(request(clientIndex), baselineTexts, completion));
+                    new DivergedSample(
+                            request(clientIndex),
+                            baselineTexts,
+                            completion.text(),
+                            recorder.tokensOf(completion)));
         }
     }
 

@@ -7,6 +7,7 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.server.judge.CompletionVerifier;
+import coop.sahkar.deploy.server.judge.TokenRecorder;
 import coop.sahkar.deploy.server.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
 import io.grpc.ManagedChannel;
@@ -33,6 +34,7 @@ public final class ChaosRunner implements AutoCloseable {
     private static final int PROBE_TOKENS = 24;
 
     private final DemoPool pool;
+    private final TokenRecorder recorder = new TokenRecorder();
     private final InferenceClient client;
     private final ManagedChannel channel;
     private final Map<String, Trial> baselines = new HashMap<>();
@@ -84,9 +86,9 @@ public final class ChaosRunner implements AutoCloseable {
      *
      * @param maxTokens the maximum completion length; 0 for what the model generates in 15 seconds
      */
-    public ChaosRunner(DemoPool pool, InferenceClient client, int maxTokens) {
+    public ChaosRunner(DemoPool pool, int maxTokens) {
         this.pool = pool;
-        this.client = client;
+        this.client = recorder.client(List.of(pool.address()), pool.time());
         this.maxTokens = maxTokens;
         channel = NettyChannelBuilder.forTarget(pool.address()).usePlaintext().build();
     }
@@ -152,7 +154,8 @@ public final class ChaosRunner implements AutoCloseable {
                 .judge(
                         request(prompt, maxTokens),
                         baseline(prompt).completion().text(),
-                        trial.completion());
+                        trial.completion().text(),
+                        recorder.tokensOf(trial.completion()));
     }
 
     private InferenceRequest request(String prompt, int tokens) {
@@ -163,6 +166,7 @@ public final class ChaosRunner implements AutoCloseable {
 
     @Override
     public void close() {
+        client.close();
         channel.shutdownNow();
     }
 

@@ -147,10 +147,10 @@ public final class DemoCommand extends Subcommand {
             note(
                     "demo: ready after %.1f s at %s"
                             .formatted((System.nanoTime() - startNanos) / 1e9, pool.url()));
-            InferenceClient client = lifetime.add(pool.client());
             if (chaos) {
-                return runChaos(pool, client, lifetime);
+                return runChaos(pool, lifetime);
             }
+            InferenceClient client = lifetime.add(pool.client());
             GenerationOptions.Builder greedy = GenerationOptions.builder().temperature(0);
             Conversation conversation = new Conversation(client, pool.modelId(), "", greedy);
             return prompt.isEmpty()
@@ -182,10 +182,8 @@ public final class DemoCommand extends Subcommand {
         return chaos ? Policy.DEFAULT.withKvPositions(CHAOS_KV_POSITIONS) : Policy.DEFAULT;
     }
 
-    private int runChaos(DemoPool pool, InferenceClient client, ResourceScope lifetime)
-            throws InterruptedException {
-        ChaosRunner injector =
-                lifetime.add(new ChaosRunner(pool, client, tokens == null ? 0 : tokens));
+    private int runChaos(DemoPool pool, ResourceScope lifetime) throws InterruptedException {
+        ChaosRunner injector = lifetime.add(new ChaosRunner(pool, tokens == null ? 0 : tokens));
         ChaosDemo demo = lifetime.add(new ChaosDemo(injector, out(), this::note));
         String promptText = String.join(" ", prompt);
         int defaultCount = promptText.isEmpty() ? Integer.MAX_VALUE : CHAOS_ROUNDS;

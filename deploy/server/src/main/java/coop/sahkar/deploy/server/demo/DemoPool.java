@@ -514,7 +514,7 @@ public final class DemoPool implements AutoCloseable {
                 .build();
     }
 
-    Time time() {
+    public Time time() {
         return coordinator.time();
     }
 

@@ -51,7 +51,7 @@ public final class DivergenceJudge {
     }
 
     /** The text before the first replacement character. */
-    static String validPrefix(String completion) {
+    private static String validPrefix(String completion) {
         int firstInvalid = completion.indexOf('\uFFFD');
         return firstInvalid < 0 ? completion : completion.substring(0, firstInvalid);
     }
