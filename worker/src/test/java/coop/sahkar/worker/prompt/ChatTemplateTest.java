@@ -8,11 +8,12 @@ import java.time.LocalDateTime;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests rendering with handwritten templates in the style of the major model families. */
 @SuppressWarnings("StringConcatToTextBlock") // keeps each line break of the prompt explicit
 final class ChatTemplateTest {
+    private static final String USER_MESSAGE = "{{ messages[0].content }}";
     private static final LocalDateTime NOW = LocalDateTime.of(2026, 7, 4, 9, 5);
     private static final ChatTurn SYSTEM = new ChatTurn("system", " Be kind. ");
     private static final ChatTurn USER = new ChatTurn("user", " Hi {{ 1 + 1 }} ");
@@ -262,42 +263,56 @@ final class ChatTemplateTest {
     }
 
     @ParameterizedTest
-    @ValueSource(
-            strings = {
-                "{{ messages | nosuchfilter }}",
-                "{{ messages is nosuchtest }}",
-                "{{ nosuchfunction(1) }}",
-                "{{ messages[0].content.getClass() }}",
-                "{{ messages[0].content.getBytes() }}",
-                "{{ messages.getClass().forName('java.lang.Runtime') }}",
-                "{% include '/etc/passwd' %}",
-                "{% import 'x' as y %}",
-                "{% if messages %}",
-                "{% endif %}",
-                "{% unknown %}",
-                "{{ 'x",
-                "{{ 1 + }}",
-                "{{ strftime_now('%Q') }}",
-                "{% macro f() %}{{ f() }}{% endmacro %}{{ f() }}",
-                "says nothing of what the user says",
+    @CsvSource(
+            delimiterString = "=>",
+            quoteCharacter = '`',
+            value = {
+                "{{ messages | nosuchfilter }} => no filter 'nosuchfilter'",
+                "{{ messages is nosuchtest }} => no test 'nosuchtest'",
+                "{{ nosuchfunction(1) }} => 'nosuchfunction' is undefined",
+                "{{ messages[0].content.getClass() }} => str has no 'getClass'",
+                "{{ messages[0].content.getBytes() }} => str has no 'getBytes'",
+                "{{ messages.getClass().forName('java.lang.Runtime') }} => list has no 'getClass'",
+                "{% include '/etc/passwd' %} => 'include' is not supported",
+                "{% import 'x' as y %} => 'import' is not supported",
+                "{% if messages %} => found the end of the template",
+                "{% endif %} => 'endif' is unknown",
+                "{% unknown %} => 'unknown' is unknown",
+                "{{ 'x => unterminated string literal",
+                "{{ 1 + }} => expected a value",
+                "{{ strftime_now('%Q') }} => does not support %Q",
+                "{% macro f() %}{{ f() }}{% endmacro %}{{ f() }} => recursion limit",
             })
-    void unrenderableTemplatesAreReported(String source) {
-        assertThat(ChatTemplate.of(source, "<s>", "</s>").check())
-                .hasValueSatisfying(problem -> assertThat(problem.message()).isNotBlank());
+    void unrenderableTemplatesAreReported(String source, String cause) {
+        assertReported(USER_MESSAGE + source, cause);
+    }
+
+    @Test
+    void aTemplateMustIncludeTheUsersMessage() {
+        assertThat(ChatTemplate.of(USER_MESSAGE, "<s>", "</s>").check()).isEmpty();
+        assertReported("constant text", "omits the user's message");
     }
 
     @ParameterizedTest
-    @ValueSource(
-            strings = {
+    @CsvSource(
+            delimiterString = "=>",
+            quoteCharacter = '`',
+            value = {
                 "{% for a in range(999) %}{% for b in range(999) %}{% for c in range(999) %}"
-                        + "{% endfor %}{% endfor %}{% endfor %}",
-                "{% for a in range(999) %}{% for b in range(999) %}xxxxxxxxxx{% endfor %}{% endfor %}",
-                "{% set x = 'xxxxxxxxxxxxxxxx' %}{% for a in range(99) %}{% set x = x ~ x %}{% endfor %}{{ x }}",
-                "{{ range(999999999) }}",
+                        + "{% endfor %}{% endfor %}{% endfor %} => step limit",
+                "{% for a in range(99999) %}{{ 'x' * 9999 }}{% endfor %} => step limit",
+                "{% set n = namespace(x='x') %}{% for a in range(99) %}{% set n.x = n.x ~ n.x %}"
+                        + "{% endfor %} => produces a string of more than",
+                "{{ range(999999999) }} => a range has more than",
             })
     @SystemStage
-    void runawayTemplatesAreStopped(String source) {
-        assertThat(ChatTemplate.of(source, "<s>", "</s>").check()).isPresent();
+    void runawayTemplatesAreStopped(String source, String cause) {
+        assertReported(USER_MESSAGE + source, cause);
+    }
+
+    private static void assertReported(String source, String cause) {
+        assertThat(ChatTemplate.of(source, "<s>", "</s>").check())
+                .hasValueSatisfying(problem -> assertThat(problem.message()).contains(cause));
     }
 
     @Test

@@ -2,6 +2,8 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.linecorp.armeria.common.HttpMethod;
+import coop.sahkar.coordinator.gateway.access.AccessTable;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
@@ -22,8 +24,9 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Mutates valid requests to every endpoint: replaces each JSON value with edge values, and corrupts
- * random bytes. The result must be a success or a well-formed client error, never a 5xx.
+ * Mutates valid requests to every inference endpoint: replaces each JSON value with edge values,
+ * and corrupts random bytes. The result must be a success or a well-formed client error, never a
+ * 5xx.
  */
 @StricterInCampaign
 @SystemStage
@@ -108,6 +111,73 @@ class BadInputFuzzTest {
                 "/api/generate",
                 "{\"model\":\"tiny-Q8_0\",\"prompt\":\"x\",\"system\":\"s\",\"raw\":false,\"format\":\"json\",\"options\":{\"seed\":1}}");
         VALID_REQUESTS.put("/api/show", "{\"model\":\"tiny-Q8_0\"}");
+        VALID_REQUESTS.put(
+                "/v1/messages",
+                """
+                {"model":"tiny-Q8_0","max_tokens":5,"system":[{"type":"text","text":"s"}],"messages":[
+                 {"role":"user","content":"x"},
+                 {"role":"assistant","content":[{"type":"tool_use","id":"c","name":"f","input":{"a":1}}]},
+                 {"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"y"}]}],
+                 "tools":[{"name":"f","description":"d","input_schema":{"type":"object"}}],
+                 "tool_choice":{"type":"auto"},"stop_sequences":["y"],"temperature":1,"top_k":4,
+                 "thinking":{"type":"disabled"},"metadata":{"user_id":"u"},"stream":true}\
+                """);
+        VALID_REQUESTS.put(
+                "/completion",
+                """
+                {"model":"tiny-Q8_0","prompt":"x","n_predict":5,"n_probs":1,"stop":["y"],"seed":1,
+                 "logit_bias":[[5,1]],"json_schema":{"enum":[1]},"cache_prompt":true,"stream":false}\
+                """);
+        VALID_REQUESTS.put(
+                "/infill",
+                """
+                {"model":"tiny-Q8_0","input_prefix":"a","input_suffix":"b","prompt":"c","n_predict":5,
+                 "input_extra":[{"filename":"f","text":"t"}],"stream":true}\
+                """);
+        VALID_REQUESTS.put(
+                "/rerank",
+                """
+                {"model":"tiny-Q8_0","query":"x","documents":[{"text":"a"},"b"],"top_n":1,
+                 "return_documents":true}\
+                """);
+        VALID_REQUESTS.put(
+                "/embedding",
+                """
+                {"model":"tiny-Q8_0","content":["x","y"]}\
+                """);
+        VALID_REQUESTS.put(
+                "/api/embeddings",
+                """
+                {"model":"tiny-Q8_0","prompt":"x","options":{}}\
+                """);
+        VALID_REQUESTS.put(
+                "/api/pull",
+                """
+                {"model":"tiny-Q8_0","stream":false}\
+                """);
+        VALID_REQUESTS.put(
+                "/v1/responses/input_tokens",
+                """
+                {"model":"tiny-Q8_0","input":[{"role":"user","content":"x"}]}\
+                """);
+        for (String path : List.of("/reranking", "/v1/rerank", "/v1/reranking", "/v2/rerank")) {
+            VALID_REQUESTS.put(
+                    path,
+                    """
+                    {"model":"tiny-Q8_0","query":"x","documents":["a"]}\
+                    """);
+        }
+        for (String path :
+                List.of(
+                        "/v1/chat/completions/input_tokens",
+                        "/v1/messages/count_tokens",
+                        "/apply-template")) {
+            VALID_REQUESTS.put(
+                    path,
+                    """
+                    {"model":"tiny-Q8_0","messages":[{"role":"user","content":"x"}]}\
+                    """);
+        }
     }
 
     private static final List<String> EDGE_VALUES =
@@ -136,26 +206,46 @@ class BadInputFuzzTest {
     @BeforeAll
     static void open() {
         fixture = new GatewayFixture();
-        fixture.head(
-                "a",
-                (run, call) -> {
-                    call.started();
-                    Delta.Builder delta =
-                            Delta.newBuilder()
-                                    .setPosition(ScriptedHead.PROMPT_TOKENS)
-                                    .addTokens(100)
-                                    .setText("fine");
-                    if (run.getRequest().getSampling().getEmbedding()) {
-                        delta.addEmbedding(1).addEmbedding(2);
-                    }
-                    call.out.onNext(GenerationEvent.newBuilder().setDelta(delta).build());
-                    call.finished(FinishReason.FINISH_REASON_STOP, 1);
-                });
+        ScriptedHead head =
+                fixture.head(
+                        "a",
+                        (run, call) -> {
+                            call.started();
+                            if (run.getRequest().getSampling().getChances() > 0) {
+                                call.logprobs(List.of("yes", "yes"), List.of(-1f, -1f));
+                            } else {
+                                Delta.Builder delta =
+                                        Delta.newBuilder()
+                                                .setPosition(ScriptedHead.PROMPT_TOKENS)
+                                                .addTokens(100)
+                                                .setText("fine");
+                                if (run.getRequest().getSampling().getEmbedding()) {
+                                    delta.addEmbedding(1).addEmbedding(2);
+                                }
+                                call.out.onNext(
+                                        GenerationEvent.newBuilder().setDelta(delta).build());
+                            }
+                            call.finished(FinishReason.FINISH_REASON_STOP, 1);
+                        });
+        head.controlTokens = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
     }
 
     @AfterAll
     static void close() {
         fixture.close();
+    }
+
+    @Test
+    void everyInferenceRouteWithABodyHasAValidRequest() {
+        assertThat(
+                        AccessTable.SECTIONS.stream()
+                                .filter(section -> section.title().equals("Inference"))
+                                .flatMap(section -> section.operations().stream())
+                                .flatMap(operation -> operation.routes().stream())
+                                .filter(route -> route.method() == HttpMethod.POST)
+                                .map(route -> route.path()))
+                .isNotEmpty()
+                .isSubsetOf(VALID_REQUESTS.keySet());
     }
 
     @Test
@@ -165,7 +255,7 @@ class BadInputFuzzTest {
             JsonNode body = Caller.JSON.readTree(valid.getValue());
             assertThat(post(valid.getKey(), valid.getValue()).status())
                     .as(valid.getKey())
-                    .isEqualTo(200);
+                    .isEqualTo(valid.getKey().equals("/api/pull") ? 400 : 200); // It never pulls.
             int valueCount = countValues(body);
             for (int index = 0; index < valueCount; index++) {
                 for (int odd = index % STRIDE; odd < EDGE_VALUES.size(); odd += STRIDE) {
@@ -246,6 +336,10 @@ class BadInputFuzzTest {
         JsonNode error = reply.json().get("error");
         if (path.startsWith("/api/")) {
             assertThat(error.isString()).as(reply.body()).isTrue();
+        } else if (path.startsWith("/v1/messages")) {
+            assertThat(reply.json().get("type").stringValue()).isEqualTo("error");
+            assertThat(error.get("type").stringValue()).isNotBlank();
+            assertThat(error.get("message").stringValue()).isNotBlank();
         } else {
             assertThat(error.propertyNames()).containsExactly("message", "type", "param", "code");
             assertThat(error.get("message").stringValue()).isNotBlank();
