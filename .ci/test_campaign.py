@@ -23,7 +23,6 @@ class CampaignTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.root)
-        subprocess.run(["git", "init", "--quiet", self.root], check=True)
         self.write(".ci/campaign", CAMPAIGN.read_text())
         self.write(".ci/with-tools", '#!/bin/sh\nshift\nexec "$@"\n')
         self.write(

@@ -1,0 +1,12 @@
+# shellcheck shell=bash
+# Lets a script use Git's pathspecs and hashes in any copy of the sources, with or without their history.
+
+# Points Git at a new repository in directory $1, whose index has every file here that is not ignored.
+index_sources() {
+    export GIT_DIR=$1 GIT_WORK_TREE=$PWD
+    git init --quiet --object-format=sha1
+    git ls-files -z --others --exclude-standard | git -c core.safecrlf=false update-index --add --info-only -z --stdin
+}
+
+# Whether the releases can be built here: a source export or a shallow clone lacks the first one's commit.
+has_history() { git cat-file -e 'db51c745^{commit}' 2>/dev/null; }
