@@ -46,11 +46,11 @@ final class AccountWindow {
 
     /**
      * Raises today's token count to at least the persisted value, which an earlier leader may have
-     * written.
+     * written. That value excludes reserved tokens.
      */
     void raiseDayUsageTo(long tokens, ClockReading now) {
         expire(now);
-        dayTokens = Math.max(dayTokens, tokens);
+        dayTokens = Math.max(dayTokens, tokens + reservedTokens());
     }
 
     /** Reserves the request's quota against all limits, or nothing if any limit is exceeded. */

@@ -15,8 +15,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * While this coordinator is the leader, periodically writes to the replicated log the usage of all
- * accounts. A crash loses the usage counted since the last write. Anonymous callers are skipped, so
- * that their addresses are never stored on disk.
+ * accounts, and once more after it hands over the leadership. A crash loses the usage counted since
+ * the last write. Anonymous callers are skipped, so that their addresses are never stored on disk.
  */
 public final class DailyUsageWriter implements AutoCloseable {
     /** The write interval, which bounds the usage lost when the leader crashes. */
@@ -29,6 +29,7 @@ public final class DailyUsageWriter implements AutoCloseable {
     private final ReplicatedLog log;
     private final LocalAccountLimiter local;
     private final PeriodicTask loop;
+    private boolean wasLeader;
 
     public DailyUsageWriter(ReplicatedLog log, LocalAccountLimiter local, Time time) {
         this.log = log;
@@ -44,7 +45,11 @@ public final class DailyUsageWriter implements AutoCloseable {
     /** Persists the usage that changed since the last write, if any. */
     void flush() {
         try {
-            SortedMap<String, Long> changed = log.isLeader() ? changedUsage() : new TreeMap<>();
+            boolean leader = log.isLeader();
+            boolean handedOver = wasLeader && !log.leaderId().isEmpty();
+            wasLeader = leader || (wasLeader && !handedOver);
+            SortedMap<String, Long> changed =
+                    leader || handedOver ? changedUsage() : new TreeMap<>();
             if (!changed.isEmpty()) {
                 log.propose(new RecordDayUsage(new DailyUsage(local.day(), changed)))
                         .ifPresent(refusal -> LOG.warn("{}", refusal.message()));

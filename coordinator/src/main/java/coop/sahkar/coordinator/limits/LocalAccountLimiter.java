@@ -83,7 +83,7 @@ public final class LocalAccountLimiter implements AccountLimiter {
                                 account,
                                 window.requestsThisMinute(now),
                                 window.tokensThisMinute(now),
-                                window.tokensToday(now),
+                                Math.max(window.tokensToday(now), saved.tokens(account, now.day())),
                                 window.sessions(now))));
         return usage;
     }

@@ -69,6 +69,46 @@ class DailyUsageWriterTest {
         assertThat(log.state().accounts().dayUsage().tokens("acct-1", 3)).isEqualTo(70);
     }
 
+    @Test
+    void aNewLeaderReportsTheWholeDayAndNotOnlyItsOwnShare() {
+        LocalAccountLimiter follower = newLimiter();
+        use(follower, "acct-1", 5);
+        persistAtLeader(70);
+        assertThat(follower.usage()).extracting(UsageSnapshot::tokensToday).containsExactly(70L);
+    }
+
+    @Test
+    void aGenerationThatSpansAFailoverCountsTowardsTheQuota() {
+        LocalAccountLimiter follower = newLimiter();
+        QuotaRequest running = request("acct-1", 30);
+        follower.recordGrant(running);
+        persistAtLeader(70);
+        follower.settle(new Settlement(running.id(), "acct-1", true, 20));
+        assertThat(follower.decide(request("acct-1", 11)))
+                .isInstanceOf(LimitDecision.Refused.class);
+        assertThat(follower.decide(request("acct-1", 10)))
+                .isInstanceOf(LimitDecision.Granted.class);
+    }
+
+    @Test
+    void aFormerLeaderWritesItsLastCountsAfterTheElection() {
+        LocalAccountLimiter limiter = newLimiter();
+        DailyUsageWriter writer = new DailyUsageWriter(log, limiter, new ManualTime());
+        writer.flush();
+        use(limiter, "acct-1", 70);
+        log.leader = "";
+        writer.flush();
+        log.leader = "c2";
+        writer.flush();
+        assertThat(log.state().accounts().dayUsage().tokens("acct-1", 3)).isEqualTo(70);
+    }
+
+    private void persistAtLeader(long tokens) {
+        LocalAccountLimiter leader = newLimiter();
+        use(leader, "acct-1", tokens);
+        new DailyUsageWriter(log, leader, new ManualTime()).flush();
+    }
+
     private LocalAccountLimiter newLimiter() {
         return new LocalAccountLimiter(log, () -> millis, () -> millis);
     }
