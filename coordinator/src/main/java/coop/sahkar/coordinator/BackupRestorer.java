@@ -114,6 +114,7 @@ public final class BackupRestorer {
                 old.members().without(Role.COORDINATOR),
                 old.assembly(),
                 old.governance(),
+                old.dashboard(),
                 old.recent());
     }
 

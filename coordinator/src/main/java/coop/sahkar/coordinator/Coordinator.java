@@ -29,6 +29,8 @@ import coop.sahkar.coordinator.control.UnknownArchitectures;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
 import coop.sahkar.coordinator.control.WorkerControlService;
+import coop.sahkar.coordinator.dashboard.Dashboard;
+import coop.sahkar.coordinator.dashboard.PoolEventLoop;
 import coop.sahkar.coordinator.identity.CaKeyReplicator;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.identity.MembershipService;
@@ -137,6 +139,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final LimitsManager limits;
     private final AccessControl accessControl;
     private final LedgerComponents ledger;
+    private final PoolEventLoop events;
     private final RecordService publicRecord;
     private final ClusterService cluster;
     private final ClusterMonitor clusterMonitor;
@@ -191,19 +194,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.members = createMembership(unixMillis, random);
         this.caKey = new CaKeyReplicator(identity, log, features, time);
-        this.workerControl =
-                new WorkerControlService(
-                        id,
-                        gateways,
-                        relay.sources(),
-                        log,
-                        liveness,
-                        latencies,
-                        unixMillis,
-                        relay.tokens(),
-                        identity.transport(),
-                        model -> placement.shortfall(model).isEmpty(),
-                        time);
+        this.workerControl = createWorkerControl(latencies, unixMillis);
         this.statusView = createStatusView(latencies);
         this.adoptedModels = new AdoptedModels(log, time);
         this.models = createModelsService(unixMillis);
@@ -219,7 +210,24 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.clusterMonitor = new ClusterMonitor(id, log, transport(), this::saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
-        this.ledger = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
+        this.ledger = LedgerComponents.of(id, log, random, unixMillis, time);
+        this.events = new PoolEventLoop(log, ledger.dashboard(), liveness, repairLog, time);
+    }
+
+    private WorkerControlService createWorkerControl(
+            LatencyTable latencies, LongSupplier unixMillis) {
+        return new WorkerControlService(
+                id,
+                gateways,
+                relay.sources(),
+                log,
+                liveness,
+                latencies,
+                unixMillis,
+                relay.tokens(),
+                identity.transport(),
+                model -> placement.shortfall(model).isEmpty(),
+                time);
     }
 
     private MembershipService createMembership(LongSupplier unixMillis, SecureRandom random) {
@@ -398,6 +406,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         demand.start();
         limits.start();
         ledger.loop().start();
+        events.start();
         clusterMonitor.start();
         leaderMonitor.start();
         withdrawals.start();
@@ -559,6 +568,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     @Override
     public UsageService usage() {
         return ledger.recorder();
+    }
+
+    @Override
+    public Dashboard dashboard() {
+        return ledger.dashboard();
     }
 
     /**
@@ -822,6 +836,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     @Override
     public void close() {
         caKey.close();
+        events.close();
         audits.close();
         modelFaults.close();
         workerControl.close();

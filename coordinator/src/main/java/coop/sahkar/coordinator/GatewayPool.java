@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.control.CoordinatorPasses;
+import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.RepairTracker;
@@ -66,6 +67,9 @@ public interface GatewayPool {
 
     /** Resolves payers and queue weights, and records usage. */
     UsageService usage();
+
+    /** The pool's totals, events and labels. */
+    Dashboard dashboard();
 
     /** Counts of audit outcomes. */
     AuditCounts auditCounts();

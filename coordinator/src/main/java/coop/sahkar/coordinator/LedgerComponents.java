@@ -1,11 +1,13 @@
 package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.control.LedgerService;
+import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.usage.LedgerUsageService;
 import coop.sahkar.coordinator.usage.UsageBuffer;
 import coop.sahkar.coordinator.usage.UsageLoop;
 import coop.sahkar.proto.time.Time;
+import java.security.SecureRandom;
 import java.util.function.LongSupplier;
 
 /**
@@ -14,19 +16,24 @@ import java.util.function.LongSupplier;
  * @param recorder records the gateway's usage
  * @param loop posts that usage to the replicated log
  * @param service serves ledger queries
+ * @param dashboard counts the activity that the loop posts with the usage
  */
-record LedgerComponents(LedgerUsageService recorder, UsageLoop loop, LedgerService service) {
-    /**
-     * Creates the components.
-     *
-     * @param runId a random id chosen at each start
-     */
+record LedgerComponents(
+        LedgerUsageService recorder, UsageLoop loop, LedgerService service, Dashboard dashboard) {
+
     static LedgerComponents of(
-            String coordinatorId, RatisLog log, long runId, LongSupplier unixMillis, Time time) {
-        UsageBuffer usage = new UsageBuffer(coordinatorId, runId);
+            String coordinatorId,
+            RatisLog log,
+            SecureRandom random,
+            LongSupplier unixMillis,
+            Time time) {
+        UsageBuffer usage = new UsageBuffer(coordinatorId, random.nextLong());
+        Dashboard dashboard = new Dashboard(log, random);
         return new LedgerComponents(
                 new LedgerUsageService(log, usage),
-                new UsageLoop(coordinatorId, log, usage, unixMillis, time),
-                new LedgerService(log));
+                new UsageLoop(
+                        coordinatorId, log, usage, dashboard::drainActivity, unixMillis, time),
+                new LedgerService(log),
+                dashboard);
     }
 }

@@ -30,6 +30,7 @@ public final class RecordFixtures {
                 state.members(),
                 state.assembly(),
                 state.governance().withRecord(record),
+                state.dashboard(),
                 state.recent());
     }
 

@@ -508,7 +508,7 @@ public final class AccountService extends AdminServiceBase {
                 && (account.signedUp() || mayInvite(caller));
     }
 
-    /** Returns a backup of the replicated state, which contains no secrets. */
+    /** Returns a backup of the replicated state, which contains no credentials. */
     public PoolBackup backup() {
         return new PoolBackup(log.latest(), unixMillis.getAsLong());
     }

@@ -110,6 +110,7 @@ public final class CommandCodec {
             case RecordDayUsage c -> entry.setNoteDayUsage(AccountAdapter.write(c.usage()));
             case SetAccess c -> entry.setSetAccess(AccountAdapter.write(c.access()));
             case PostUsage c -> entry.setPostUsage(LedgerAdapter.write(c.batch()));
+            case Command.RecordEvents c -> entry.setRecordEvents(DashboardAdapter.write(c));
             case AnnounceCoordinator c ->
                     entry.setAnnounceCoordinator(EntryAdapter.write(c.coordinator()));
             case ForgetCoordinator c -> entry.setForgetCoordinator(c.id());
@@ -187,6 +188,7 @@ public final class CommandCodec {
             case NOTE_DAY_USAGE -> new RecordDayUsage(AccountAdapter.read(entry.getNoteDayUsage()));
             case SET_ACCESS -> new SetAccess(AccountAdapter.read(entry.getSetAccess()));
             case POST_USAGE -> new PostUsage(LedgerAdapter.read(entry.getPostUsage()));
+            case RECORD_EVENTS -> DashboardAdapter.read(entry.getRecordEvents());
             case ANNOUNCE_COORDINATOR ->
                     new AnnounceCoordinator(EntryAdapter.read(entry.getAnnounceCoordinator()));
             case FORGET_COORDINATOR -> new ForgetCoordinator(entry.getForgetCoordinator());

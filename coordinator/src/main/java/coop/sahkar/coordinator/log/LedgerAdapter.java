@@ -56,7 +56,8 @@ final class LedgerAdapter {
                         .setRun(batch.run())
                         .setSequence(batch.sequence())
                         .setAtMillis(batch.atMillis())
-                        .setUnproven(write("", batch.unproven()));
+                        .setUnproven(write("", batch.unproven()))
+                        .addAllActivity(DashboardAdapter.write(batch.activity()));
         batch.payers().forEach((name, work) -> entry.addPayers(write(name, work)));
         batch.workers().forEach((name, work) -> entry.addWorkers(write(name, work)));
         return entry.build();
@@ -78,7 +79,8 @@ final class LedgerAdapter {
                 entry.getAtMillis(),
                 work(entry.getPayersList()),
                 work(entry.getWorkersList()),
-                work(entry.getUnproven()));
+                work(entry.getUnproven()),
+                DashboardAdapter.read(entry.getActivityList()));
     }
 
     private static SortedMap<String, Work> work(List<WorkEntry> entries) {

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.state.AppliedCommand;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
@@ -65,6 +66,9 @@ public final class SnapshotCodec {
                 .values()
                 .forEach(c -> snapshot.addCoordinators(EntryAdapter.write(c)));
         snapshot.setLevel(state.cluster().level());
+        if (!state.dashboard().equals(DashboardState.EMPTY)) {
+            snapshot.setDashboard(DashboardAdapter.write(state.dashboard()));
+        }
         Restore restore = state.cluster().restore();
         if (!restore.equals(Restore.NONE)) {
             snapshot.getRestoreBuilder()
@@ -142,6 +146,7 @@ public final class SnapshotCodec {
                 MembershipAdapter.read(snapshot),
                 VoteAdapter.read(snapshot),
                 GovernanceAdapter.read(snapshot.getGovernance(), record),
+                DashboardAdapter.read(snapshot.getDashboard()),
                 recent);
     }
 

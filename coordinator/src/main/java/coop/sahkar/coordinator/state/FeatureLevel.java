@@ -86,8 +86,11 @@ public final class FeatureLevel {
     /** Adds request defaults per model, and gives a new model those of its file. */
     public static final int MODEL_DEFAULTS = 21;
 
+    /** Adds the pool's activity history, events and pseudonym key. */
+    public static final int DASHBOARD = 22;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = MODEL_DEFAULTS;
+    public static final int SUPPORTED = DASHBOARD;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

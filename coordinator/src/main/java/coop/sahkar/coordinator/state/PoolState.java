@@ -36,6 +36,7 @@ import org.jspecify.annotations.Nullable;
  * @param members enrolled nodes and join tokens
  * @param assembly proposals and voting rules
  * @param governance the public record and the members
+ * @param dashboard the pool's totals, events and labels
  * @param recent the last {@code Transition.MAX_RECENT} applied commands at most, oldest first; a
  *     duplicate gets its result from here and is not applied again
  */
@@ -51,6 +52,7 @@ public record PoolState(
         Membership members,
         ProposalRegistry assembly,
         Governance governance,
+        DashboardState dashboard,
         List<AppliedCommand> recent) {
 
     /** The state of a new pool. */
@@ -67,6 +69,7 @@ public record PoolState(
                     Membership.EMPTY,
                     ProposalRegistry.EMPTY,
                     Governance.EMPTY,
+                    DashboardState.EMPTY,
                     List.of());
 
     public PoolState {

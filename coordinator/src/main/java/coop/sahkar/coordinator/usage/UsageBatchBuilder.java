@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.usage;
 
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.RouteStage;
@@ -16,6 +17,7 @@ final class UsageBatchBuilder {
     private final SortedMap<String, Work> payers = new TreeMap<>();
     private final SortedMap<String, Work> workers = new TreeMap<>();
     private Work unproven = Work.NONE;
+    private ActivityHistory activity = ActivityHistory.EMPTY;
 
     /** True if the event can be added without exceeding a batch limit. */
     boolean canAdd(UsageEvent usage) {
@@ -33,6 +35,10 @@ final class UsageBatchBuilder {
                 || (sum.promptTokenBlocks() <= Work.MAX_TOKEN_BLOCKS - increment.promptTokenBlocks()
                         && sum.completionTokenBlocks()
                                 <= Work.MAX_TOKEN_BLOCKS - increment.completionTokenBlocks());
+    }
+
+    void add(ActivityHistory recent) {
+        activity = activity.plus(recent);
     }
 
     void add(UsageEvent usage) {
@@ -56,6 +62,7 @@ final class UsageBatchBuilder {
     }
 
     UsageBatch build(String coordinator, long run, long sequence, long atMillis) {
-        return new UsageBatch(coordinator, run, sequence, atMillis, payers, workers, unproven);
+        return new UsageBatch(
+                coordinator, run, sequence, atMillis, payers, workers, unproven, activity);
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.usage;
 
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -45,6 +46,17 @@ public final class UsageBuffer implements UsageSink {
             pending.addLast(builder);
         }
         builder.add(usage);
+    }
+
+    /** Adds to the pool's totals, in the newest pending batch. */
+    synchronized void recordActivity(ActivityHistory recent) {
+        if (recent.isEmpty()) {
+            return;
+        }
+        if (pending.isEmpty()) {
+            pending.addLast(new UsageBatchBuilder());
+        }
+        pending.getLast().add(recent);
     }
 
     /**

@@ -5,11 +5,13 @@ import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command.PostUsage;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.proto.time.Time;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,6 +30,7 @@ public final class UsageLoop implements AutoCloseable {
     private final String coordinator;
     private final ReplicatedLog log;
     private final UsageBuffer buffer;
+    private final Supplier<ActivityHistory> activity;
     private final LongSupplier unixMillis;
     private final PeriodicTask loop;
     private final Time time;
@@ -37,17 +40,20 @@ public final class UsageLoop implements AutoCloseable {
      * Creates a loop that is not yet started.
      *
      * @param coordinator this coordinator's id
+     * @param activity returns the activity since its previous call
      * @param unixMillis the clock for batch timestamps
      */
     public UsageLoop(
             String coordinator,
             ReplicatedLog log,
             UsageBuffer buffer,
+            Supplier<ActivityHistory> activity,
             LongSupplier unixMillis,
             Time time) {
         this.coordinator = coordinator;
         this.log = log;
         this.buffer = buffer;
+        this.activity = activity;
         this.unixMillis = unixMillis;
         this.time = time;
         this.lastFlushNanos = time.nanoTime();
@@ -76,6 +82,7 @@ public final class UsageLoop implements AutoCloseable {
     }
 
     private void flush() {
+        buffer.recordActivity(activity.get());
         try {
             for (int i = 0; i < MAX_BATCHES; i++) {
                 Optional<UsageBatch> batch =

@@ -31,6 +31,7 @@ public final class PoolStateFixture {
                 Membership.EMPTY,
                 ProposalRegistry.EMPTY,
                 Governance.EMPTY,
+                DashboardState.EMPTY,
                 recent);
     }
 }

@@ -111,11 +111,21 @@ public record Ledger(
         try {
             String error = validate(batch);
             return error.isEmpty()
-                    ? new Result.Posted(apply(batch, accountOf, policy))
+                    ? new Result.Posted(
+                            batch.hasOnlyActivity()
+                                    ? acknowledge(batch)
+                                    : apply(batch, accountOf, policy))
                     : new Result.Invalid(error);
         } catch (ArithmeticException | IllegalArgumentException e) {
             return new Result.Invalid("a sum of the ledger would leave its range");
         }
+    }
+
+    /** Records a batch's id for deduplication, and adds no posting. */
+    private Ledger acknowledge(UsageBatch batch) {
+        SortedMap<String, BatchId> batches = new TreeMap<>(lastBatches);
+        batches.put(batch.coordinator(), new BatchId(batch.run(), batch.sequence()));
+        return new Ledger(atMillis, accounts, batches, journal, earnings);
     }
 
     /** Moves a worker's recent earnings to the commons, until {@link #refund} returns them. */

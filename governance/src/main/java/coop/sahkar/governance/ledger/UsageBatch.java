@@ -16,6 +16,7 @@ import java.util.TreeMap;
  * @param payers the work done for each account
  * @param workers the work done by each worker, by id
  * @param unproven work that cannot be attributed to a worker; the commons receives its credits
+ * @param activity what the batch adds to the pool's totals
  */
 public record UsageBatch(
         String coordinator,
@@ -24,7 +25,8 @@ public record UsageBatch(
         long atMillis,
         SortedMap<String, Work> payers,
         SortedMap<String, Work> workers,
-        Work unproven) {
+        Work unproven,
+        ActivityHistory activity) {
     /** The limit on payers plus workers in one batch. */
     public static final int MAX_ENTRIES = 4096;
 
@@ -34,8 +36,34 @@ public record UsageBatch(
         workers = Collections.unmodifiableSortedMap(new TreeMap<>(workers));
     }
 
+    /** Creates a batch without activity, as in a pool whose feature level does not replicate it. */
+    public UsageBatch(
+            String coordinator,
+            long run,
+            long sequence,
+            long atMillis,
+            SortedMap<String, Work> payers,
+            SortedMap<String, Work> workers,
+            Work unproven) {
+        this(
+                coordinator,
+                run,
+                sequence,
+                atMillis,
+                payers,
+                workers,
+                unproven,
+                ActivityHistory.EMPTY);
+    }
+
     public UsageBatch withSequence(long otherSequence) {
-        return new UsageBatch(coordinator, run, otherSequence, atMillis, payers, workers, unproven);
+        return new UsageBatch(
+                coordinator, run, otherSequence, atMillis, payers, workers, unproven, activity);
+    }
+
+    /** Whether it only reports activity that costs nothing, such as failed or queued requests. */
+    boolean hasOnlyActivity() {
+        return payers.isEmpty() && !activity.isEmpty();
     }
 
     /** Whether the work performed equals the work charged. */

@@ -157,7 +157,7 @@ public final class Gateway implements AutoCloseable {
                         options.visitorVisibility());
         GatewayMetrics metrics = new GatewayMetrics(pool, runner);
         WorkerPseudonyms names = runner.pseudonyms();
-        PoolMonitor poolMonitor = new PoolMonitor(pool, runner, metrics, names);
+        PoolMonitor poolMonitor = new PoolMonitor(pool, runner, names);
         VisibilityPolicy visibility = new VisibilityPolicy(options.visitorVisibility(), names);
         InFlightRequests openRequests = new InFlightRequests();
         PublicCertificates certificates = new PublicCertificates(pool, options);

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.AccessPolicy;
@@ -20,8 +21,11 @@ import coop.sahkar.governance.record.ProvenEntry;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.SigningKey;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
 
 /**
  * One change to the replicated state, as stored in the log. Every external input (time, ids, keys)
@@ -341,6 +345,22 @@ public sealed interface Command {
 
     /** Posts a coordinator's usage batch to the ledger. Idempotent. */
     record PostUsage(UsageBatch batch) implements Command {}
+
+    /**
+     * Adds events to the dashboard.
+     *
+     * @param atMillis the Unix time of the workers' changes
+     * @param workers the changes that the leader observed, by worker id
+     * @param repairs the route repairs that ended at the proposer
+     */
+    record RecordEvents(
+            long atMillis, SortedMap<String, PoolEvent.Type> workers, List<PoolEvent> repairs)
+            implements Command {
+        public RecordEvents {
+            workers = Collections.unmodifiableSortedMap(new TreeMap<>(workers));
+            repairs = List.copyOf(repairs);
+        }
+    }
 
     /** Announces a coordinator's address and supported feature level. */
     record AnnounceCoordinator(CoordinatorRecord coordinator) implements Command {}

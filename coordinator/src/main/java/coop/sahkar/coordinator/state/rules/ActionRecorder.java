@@ -106,8 +106,7 @@ final class ActionRecorder {
                     appendIf(recordsAll(), Action.RAISE_LEVEL, Integer.toString(raise.level()));
             // Recovering an API key may displace an operator key that another account issued.
             case Command.SubmitStatement _ -> recordsAll() ? operators(after) : after;
-            // A device's name is its owner's private matter.
-            case Command.NameDevice _ -> after;
+            case Command.NameDevice _ -> after; // A device's name is private to its owner.
             // Their own rules write the entries.
             case Command.OpenProposal _,
                     Command.CastVote _,
@@ -121,6 +120,7 @@ final class ActionRecorder {
                     Command.UseModel _,
                     Command.PostUsage _,
                     Command.RecordDayUsage _,
+                    Command.RecordEvents _,
                     Command.SealRecord _,
                     Command.Barrier _,
                     Command.Act _ ->

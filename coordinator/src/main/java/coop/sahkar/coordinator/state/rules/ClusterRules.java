@@ -75,7 +75,9 @@ final class ClusterRules {
                     "not every coordinator knows feature level %s".formatted(level));
         }
         return RuleResult.accept(
-                StateChange.withCluster(
-                        state, new Cluster(cluster.coordinators(), level, cluster.restore())));
+                        StateChange.withCluster(
+                                state,
+                                new Cluster(cluster.coordinators(), level, cluster.restore())))
+                .then(DashboardRules::onLevelRaised);
     }
 }

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.AppliedCommand;
 import coop.sahkar.coordinator.state.Cluster;
+import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
@@ -65,6 +66,10 @@ final class StateChange {
         return with(s, builder -> builder.governance = governance);
     }
 
+    static PoolState withDashboard(PoolState s, DashboardState dashboard) {
+        return with(s, builder -> builder.dashboard = dashboard);
+    }
+
     static PoolState withRecent(PoolState s, List<AppliedCommand> recent) {
         return with(s, builder -> builder.recent = recent);
     }
@@ -88,6 +93,7 @@ final class StateChange {
         private Membership members;
         private ProposalRegistry assembly;
         private Governance governance;
+        private DashboardState dashboard;
         private List<AppliedCommand> recent;
 
         Builder(PoolState s) {
@@ -102,6 +108,7 @@ final class StateChange {
             members = s.members();
             assembly = s.assembly();
             governance = s.governance();
+            dashboard = s.dashboard();
             recent = s.recent();
         }
 
@@ -118,6 +125,7 @@ final class StateChange {
                     members,
                     assembly,
                     governance,
+                    dashboard,
                     recent);
         }
     }

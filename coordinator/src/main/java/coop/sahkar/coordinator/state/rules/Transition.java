@@ -216,6 +216,7 @@ public final class Transition {
                     PolicyRules.unlessMembersDecide(
                             state, AccountRules.setAccess(state, set.access()));
             case PostUsage post -> UsageRules.post(state, post.batch());
+            case Command.RecordEvents events -> DashboardRules.record(state, events);
             case AnnounceCoordinator announce ->
                     ClusterRules.announce(state, announce.coordinator());
             case ForgetCoordinator forget -> ClusterRules.forget(state, forget.id());

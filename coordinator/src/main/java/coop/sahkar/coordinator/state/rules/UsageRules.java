@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.governance.ledger.Ledger.Result;
 import coop.sahkar.governance.ledger.UsageBatch;
 
-/** Posts the coordinators' usage batches to the ledger. */
+/** Posts the coordinators' usage batches to the ledger and the dashboard. */
 final class UsageRules {
     private UsageRules() {}
 
@@ -15,9 +15,11 @@ final class UsageRules {
         return switch (state.ledger().post(batch, state::accountOf, state.policy().ledger())) {
             case Result.Posted(var next) -> {
                 boolean tracksEarnings = state.cluster().level() >= FeatureLevel.WITHHOLDING;
+                PoolState counted =
+                        StateChange.withDashboard(state, state.dashboard().plus(batch.activity()));
                 yield RuleResult.accept(
                         StateChange.withLedger(
-                                state, tracksEarnings ? next : next.withoutEarnings()));
+                                counted, tracksEarnings ? next : next.withoutEarnings()));
             }
             case Result.Duplicate() -> RuleResult.accept(state);
             case Result.StaleSequence(long last) ->

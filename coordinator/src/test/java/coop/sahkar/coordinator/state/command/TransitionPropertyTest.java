@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TestDevice;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
@@ -67,6 +68,7 @@ import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -192,6 +194,7 @@ public class TransitionPropertyTest {
             assertThat(after.members()).isEqualTo(before.members());
             assertThat(after.assembly()).isEqualTo(before.assembly());
             assertThat(after.governance()).isEqualTo(before.governance());
+            assertThat(after.dashboard()).isEqualTo(before.dashboard());
         }
     }
 
@@ -215,7 +218,7 @@ public class TransitionPropertyTest {
             case 8 -> new AddKey(apiKey(random));
             case 9 -> new RevokeKey("key-" + random.nextInt(30), 1 + random.nextInt(9));
             case 10 -> new SetAccess(access(random));
-            case 11 -> new RecordDayUsage(dayUsage(random));
+            case 11 -> usageOrEvents(dayUsage(random), worker, state.recent().size());
             case 12, 13 -> new PostUsage(usage(random, state));
             case 14 -> new AnnounceCoordinator(coordinator(random));
             case 15 -> new ForgetCoordinator("c" + random.nextInt(4));
@@ -351,6 +354,17 @@ public class TransitionPropertyTest {
                 published.get(random.nextInt(published.size())));
     }
 
+    private static Command usageOrEvents(DailyUsage usage, String worker, int step) {
+        if (step % 3 == 0) {
+            return new RecordDayUsage(usage);
+        }
+        PoolEvent.Type change = step % 2 == 0 ? PoolEvent.Type.JOINED : PoolEvent.Type.LEFT;
+        return new Command.RecordEvents(
+                step,
+                new TreeMap<>(Map.of(worker, change)),
+                List.of(new PoolEvent(step, PoolEvent.Type.REPAIRED, List.of(worker), 1)));
+    }
+
     private static UsageBatch usage(Random random, PoolState state) {
         String coordinator = "c" + random.nextInt(2);
         long last = state.ledger().lastSequence(coordinator);
@@ -367,7 +381,9 @@ public class TransitionPropertyTest {
                 random.nextLong(1L << 40),
                 payers,
                 workers,
-                wrong ? work.plus(new Work(1, 1)) : Work.NONE);
+                wrong ? work.plus(new Work(1, 1)) : Work.NONE,
+                new ActivityHistory(
+                        new TreeMap<>(Map.of(last / 2, new ActivityHistory.Bucket(1, 20, 3)))));
     }
 
     private static CoordinatorRecord coordinator(Random random) {

@@ -13,8 +13,10 @@ import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
+import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
@@ -48,6 +50,7 @@ public final class PolicyPage {
                 .forEach(tier -> tiers.set(tier.name(), limits(tier, settings)));
         putLogging(page.putObject("logged"));
         putRetention(page.putArray("retained"), settings);
+        putStored(page.putArray("stored"));
         putVisibility(page.putObject("seen_by"));
         putWithdrawal(page.putObject("withdrawal"), settings);
         putDecisions(page.putObject("decisions"), settings, Callers.visibility(context));
@@ -137,7 +140,11 @@ public final class PolicyPage {
                 .put("seconds", GatewayLimits.RECONNECT_TIMEOUT_MILLIS / 1_000);
         list.addObject()
                 .put("what", "the KV cache of a finished chat, to speed up its next turn")
-                .put("where", "memory of the workers that answered")
+                .put(
+                        "where",
+                        settings.policy().cacheOnDisk()
+                                ? "memory and encrypted files of the workers that answered"
+                                : "memory of the workers that answered")
                 .put("seconds", settings.policy().prefixCacheMillis() / 1_000);
         list.addObject()
                 .put(
@@ -150,6 +157,31 @@ public final class PolicyPage {
                 .put("what", "numbers of requests and tokens of each account")
                 .put("where", "memory of the coordinators")
                 .put("seconds", 24 * 60 * 60);
+    }
+
+    /** Lists replicated data, which has no fixed lifetime. */
+    private static void putStored(ArrayNode list) {
+        putStored(list, "accounts' names, and the credits that they earn and spend", "permanently");
+        putStored(
+                list,
+                "each account's token count of the day",
+                "until a later day's counts replace it");
+        putStored(
+                list,
+                "the pool's numbers of requests and tokens per minute, without accounts",
+                "the last %d minutes with activity".formatted(ActivityHistory.MAX_MINUTES));
+        putStored(
+                list,
+                "when machines joined, left or were excluded, and repairs of responses",
+                "the last %d events, and each machine's last change"
+                        .formatted(DashboardState.MAX_EVENTS));
+    }
+
+    private static void putStored(ArrayNode list, String what, String retention) {
+        list.addObject()
+                .put("what", what)
+                .put("where", "disks and backups of the coordinators")
+                .put("words", retention);
     }
 
     private static void putVisibility(ObjectNode json) {

@@ -8,20 +8,21 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.Problems;
-import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
-import coop.sahkar.coordinator.gateway.page.ActivityHistory;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
-import coop.sahkar.coordinator.gateway.page.PoolEventLog;
 import coop.sahkar.coordinator.gateway.page.PoolSummary;
 import coop.sahkar.coordinator.gateway.page.WorkerListing;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
+import coop.sahkar.coordinator.state.DashboardState;
+import coop.sahkar.coordinator.state.PoolEvent;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
@@ -29,7 +30,6 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
-import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -47,32 +47,27 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Polls the pool's status for the dashboard, more often while there are subscribers. Each snapshot
- * is computed and serialized once, regardless of their number. All work runs on one thread.
+ * Polls the pool's status for the dashboard, on request and while there are subscribers. Each
+ * snapshot is computed and serialized once, regardless of their number. All work runs on one
+ * thread.
  */
 public final class PoolMonitor implements AutoCloseable {
 
     /** The poll interval while there are subscribers. */
     public static final int POLL_MILLIS = 2_000;
 
-    /** Without subscribers, the poll interval is this many times as long. */
-    private static final int IDLE_POLL_FACTOR = 5;
-
     private final GatewayPool pool;
     private final GenerationRunner runner;
-    private final GatewayMetrics metrics;
+    private final Dashboard dashboard;
     private final WorkerPseudonyms names;
     private final Time time;
     private final PeriodicTask loop;
     private final Set<Subscriber> subscribers = ConcurrentHashMap.newKeySet();
 
     // The fields below are confined to the loop's thread.
-    private final PoolEventLog eventLog = new PoolEventLog();
-    private final ActivityHistory activity = new ActivityHistory();
     private final Map<PageVisibility, Snapshot> snapshots = new EnumMap<>(PageVisibility.class);
     private PoolStatus status = PoolStatus.getDefaultInstance();
     private long polledAtMillis = Long.MIN_VALUE;
-    private int ticks;
 
     /** The dashboard data for one visibility level, as JSON and as a server-sent event. */
     private record Snapshot(HttpData json, HttpData event, WorkerListing machines) {}
@@ -108,17 +103,15 @@ public final class PoolMonitor implements AutoCloseable {
         }
     }
 
-    public PoolMonitor(
-            GatewayPool pool,
-            GenerationRunner runner,
-            GatewayMetrics metrics,
-            WorkerPseudonyms names) {
+    public PoolMonitor(GatewayPool pool, GenerationRunner runner, WorkerPseudonyms names) {
+
         this.pool = pool;
         this.runner = runner;
-        this.metrics = metrics;
+        this.dashboard = pool.dashboard();
         this.names = names;
         this.time = pool.time();
         this.loop = new PeriodicTask("pool-watch", time);
+        dashboard.setServing(true);
         loop.start(this::tick, 0, POLL_MILLIS, TimeUnit.MILLISECONDS);
     }
 
@@ -200,8 +193,9 @@ public final class PoolMonitor implements AutoCloseable {
     }
 
     private void tick() {
-        if (subscribers.isEmpty() && ticks++ % IDLE_POLL_FACTOR != 0) {
-            recordActivity();
+        int waiting = runner.admission().queuedCount();
+        dashboard.count(new ActivityHistory.Bucket(0, 0, waiting), time.unixMillis());
+        if (subscribers.isEmpty()) {
             return;
         }
         poll();
@@ -209,19 +203,9 @@ public final class PoolMonitor implements AutoCloseable {
                 subscriber -> subscriber.send(cachedSnapshot(subscriber.visibility).event()));
     }
 
-    private void recordActivity() {
-        activity.sample(
-                TimeUnit.MILLISECONDS.toMinutes(time.unixMillis()),
-                metrics.completed(),
-                metrics.completionTokenCount(),
-                runner.admission().queuedCount());
-    }
-
     private void poll() {
         status = pool.status();
         polledAtMillis = time.monotonicMillis();
-        eventLog.update(status, time.unixMillis());
-        recordActivity();
         snapshots.clear();
     }
 
@@ -265,30 +249,35 @@ public final class PoolMonitor implements AutoCloseable {
                                 .toList()));
         fields.put("owners", named ? PoolSummary.owners(status) : null);
         fields.put("absent", PoolSummary.absentWorkers(status, named));
-        List<Map<String, Object>> events = new ArrayList<>();
-        eventLog.events().forEach(event -> events.add(eventFields(event, visibility, labels)));
-        fields.put("events", events);
-        fields.put("hour", activity.lastHour().stream().map(PoolMonitor::toRow).toList());
-        fields.put("day", activity.lastDay().stream().map(PoolMonitor::toRow).toList());
+        DashboardState history = dashboard.state();
+        fields.put(
+                "events",
+                history.events().stream()
+                        .map(event -> eventFields(event, visibility, labels))
+                        .toList());
+        ActivityHistory activity = history.activity();
+        long minute = TimeUnit.MILLISECONDS.toMinutes(time.unixMillis());
+        fields.put("hour", activity.lastHour(minute).stream().map(PoolMonitor::toRow).toList());
+        fields.put("day", activity.lastDay(minute).stream().map(PoolMonitor::toRow).toList());
         WorkerListing machines =
                 new WorkerListing(
                         status,
                         id -> names.displayName(id, visibility),
                         labels,
-                        eventLog::sinceMillis);
+                        id -> history.worker(id).sinceMillis());
         byte[] json = Json.bytes(fields);
         return new Snapshot(HttpData.wrap(json), ServerSentEvents.event(json), machines);
     }
 
     private Map<String, Object> eventFields(
-            PoolEventLog.Event event, PageVisibility visibility, UnaryOperator<String> labels) {
+            PoolEvent event, PageVisibility visibility, UnaryOperator<String> labels) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("at", event.atMillis() / 1_000);
         fields.put("what", event.type().name().toLowerCase(Locale.ROOT));
         fields.put(
                 "machines",
-                event.machines().stream().map(id -> names.displayName(id, visibility)).toList());
-        fields.put("names", event.machines().stream().map(labels).toList());
+                event.workers().stream().map(id -> names.displayName(id, visibility)).toList());
+        fields.put("names", event.workers().stream().map(labels).toList());
         fields.put("count", event.count());
         return fields;
     }
@@ -299,6 +288,7 @@ public final class PoolMonitor implements AutoCloseable {
 
     @Override
     public void close() {
+        dashboard.setServing(false);
         loop.close();
         subscribers.forEach(subscriber -> subscriber.response.close());
     }

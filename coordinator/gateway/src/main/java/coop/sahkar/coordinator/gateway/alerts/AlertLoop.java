@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.alerts;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.gateway.tls.CertificateStatus;
 import java.io.IOException;
 import java.time.Instant;
@@ -44,6 +45,7 @@ public final class AlertLoop implements AutoCloseable {
         this.tracker =
                 new AlertTracker(
                         options.visitorVisibility(),
+                        new WorkerPseudonyms(pool.dashboard()::pseudonymKey),
                         options.baseUrl(pool),
                         pool.time().unixMillis());
         this.loop = new PeriodicTask("alerts", pool.time());

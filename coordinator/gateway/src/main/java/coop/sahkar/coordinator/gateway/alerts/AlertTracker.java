@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.gateway.alerts;
 
 import coop.sahkar.base.ModelNames;
-import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.governance.vote.Proposal;
@@ -10,7 +9,6 @@ import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -35,8 +33,7 @@ public final class AlertTracker {
     private static final int MAX_LINES = 6;
 
     private final PageVisibility visibility;
-    private final WorkerPseudonyms pseudonyms =
-            new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
+    private final WorkerPseudonyms pseudonyms;
     private final String baseUrl;
     private final long startedAtMillis;
 
@@ -58,7 +55,12 @@ public final class AlertTracker {
      *
      * @param visibility what visitors see, since a channel may have readers outside the pool
      */
-    public AlertTracker(PageVisibility visibility, String baseUrl, long unixMillis) {
+    public AlertTracker(
+            PageVisibility visibility,
+            WorkerPseudonyms pseudonyms,
+            String baseUrl,
+            long unixMillis) {
+        this.pseudonyms = pseudonyms;
         this.baseUrl = baseUrl;
         this.visibility = visibility;
         this.startedAtMillis = unixMillis;

@@ -2,9 +2,11 @@ package coop.sahkar.coordinator.gateway.core;
 
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.model.capacity.Candidate;
@@ -19,6 +21,7 @@ import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.SignedTicket;
 import java.net.InetSocketAddress;
+import java.security.SecureRandom;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -32,6 +35,13 @@ import org.jspecify.annotations.Nullable;
  * A real pool implements {@link GatewayPool} directly, so that a missing method does not compile.
  */
 public abstract class StubGatewayPool implements GatewayPool {
+    private final Dashboard dashboard = new Dashboard(() -> PoolState.EMPTY, new SecureRandom());
+
+    @Override
+    public Dashboard dashboard() {
+        return dashboard;
+    }
+
     @Override
     public AuditCounts auditCounts() {
         return new AuditCounts();

@@ -6,7 +6,9 @@ import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -22,13 +24,13 @@ import io.opentelemetry.api.GlobalOpenTelemetry;
 import io.opentelemetry.api.trace.Tracer;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.LongAdder;
 import java.util.function.ToDoubleFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The gateway's Prometheus metrics. Labels are low-cardinality (HTTP routes, statuses, failure
- * kinds) and never contain caller input. Thread-safe.
+ * kinds) and never contain caller input. Requests and tokens also count towards the pool's totals.
+ * Thread-safe.
  */
 public final class GatewayMetrics {
     private static final Duration[] FIRST_TOKEN_BUCKETS =
@@ -42,6 +44,7 @@ public final class GatewayMetrics {
     };
 
     private final Time time;
+    private final Dashboard dashboard;
     private final PrometheusMeterRegistry registry =
             new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     private final Counter promptTokens =
@@ -56,7 +59,7 @@ public final class GatewayMetrics {
             Counter.builder("sahkar.peers.refused")
                     .description("Connections and calls refused for lack of a valid certificate")
                     .register(registry);
-    private final LongAdder completed = new LongAdder();
+
     private final Timer firstToken =
             Timer.builder("sahkar.generation.first.token")
                     .description("Time from a request to its first token")
@@ -80,6 +83,7 @@ public final class GatewayMetrics {
 
     public GatewayMetrics(GatewayPool pool, GenerationRunner runner) {
         this.time = pool.time();
+        this.dashboard = pool.dashboard();
         Gauge.builder(
                         "sahkar.generations.running",
                         runner.admission(),
@@ -125,16 +129,6 @@ public final class GatewayMetrics {
     /** Counts a call rejected because its peer is not authorized. */
     public void recordRefusedPeer() {
         refusedPeers.increment();
-    }
-
-    /** Returns the number of ended generations, whatever their outcome. */
-    public long completed() {
-        return completed.sum();
-    }
-
-    /** Returns the number of tokens delivered to clients. */
-    public long completionTokenCount() {
-        return (long) completionTokens.count();
     }
 
     /** Returns the metrics in the Prometheus text format. */
@@ -201,7 +195,7 @@ public final class GatewayMetrics {
     }
 
     private void recordOutcome(String outcome) {
-        completed.increment();
+        dashboard.count(new ActivityHistory.Bucket(1, 0, 0), time.unixMillis());
         Counter.builder("sahkar.generations.ended")
                 .description("Generations by outcome")
                 .tag("outcome", outcome)
@@ -289,6 +283,7 @@ public final class GatewayMetrics {
             }
             long now = time.nanoTime();
             completionTokens.increment(count);
+            dashboard.count(new ActivityHistory.Bucket(0, count, 0), time.unixMillis());
             if (lastNanos == 0) {
                 firstToken.record(now - startNanos, TimeUnit.NANOSECONDS);
                 generationTimer(

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
@@ -27,7 +26,6 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import io.grpc.BindableService;
 import io.grpc.Deadline;
-import java.security.SecureRandom;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -60,8 +58,7 @@ public final class GenerationRunner implements AutoCloseable {
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
     private final CountDownLatch drained = new CountDownLatch(1);
     private final PageVisibility visitors;
-    private final WorkerPseudonyms pseudonyms =
-            new WorkerPseudonyms(HmacSecret.generate(new SecureRandom()));
+    private final WorkerPseudonyms pseudonyms;
     private volatile boolean closing;
 
     public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
@@ -76,6 +73,7 @@ public final class GenerationRunner implements AutoCloseable {
         this.visitors = visitors;
         this.models = models;
         this.pool = pool;
+        this.pseudonyms = new WorkerPseudonyms(pool.dashboard()::pseudonymKey);
         this.time = pool.time();
         this.timer = time.newScheduler("gateway-timer");
         this.timeouts = timeouts.scaled(time);

@@ -13,31 +13,32 @@ import coop.sahkar.proto.v1.WorkerStatus;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
- * Replaces worker names with opaque pseudonyms. A pseudonym is stable while this coordinator runs,
- * so that viewers can follow a worker.
+ * Replaces worker names with opaque pseudonyms. A pseudonym is the same at every coordinator and
+ * after a restart, so that viewers can follow a worker.
  */
 public final class WorkerPseudonyms {
     private static final int PSEUDONYM_BYTES = 4;
 
     private static final String FOR_MEMBERS = "members can see the reason";
 
-    private final HmacSecret secret;
+    private final Supplier<HmacSecret> secret;
 
     /**
      * Creates pseudonyms keyed by a secret.
      *
-     * @param secret generated at each start; without it, names could be found by brute force
+     * @param secret supplies the pool's key; without it, names could be found by brute force
      */
-    public WorkerPseudonyms(HmacSecret secret) {
+    public WorkerPseudonyms(Supplier<HmacSecret> secret) {
         this.secret = secret;
     }
 
     /** Returns a worker's pseudonym: eight hexadecimal digits. */
     public String pseudonym(String workerId) {
-        byte[] hash = secret.newMac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
+        byte[] hash = secret.get().newMac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
         return HexFormat.of().formatHex(hash, 0, PSEUDONYM_BYTES);
     }
 

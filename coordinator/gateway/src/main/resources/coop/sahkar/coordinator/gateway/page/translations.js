@@ -255,6 +255,7 @@ export const TEXTS = {
   figureModels: ["Models ready", "तैयार मॉडल"],
   figureRunning: ["Requests running", "चल रहे अनुरोध"],
   figureWaiting: ["Requests queued", "कतार में अनुरोध"],
+  atCoordinator: ["{figure} at this coordinator", "इस समन्वयक पर {figure}"],
   figureTokens: ["Tokens in 24 hours", "24 घंटे में टोकन"],
   countOf: ["{count} of {total}", "{total} में से {count}"],
   noMachines: ["No machine is here yet.", "अभी कोई मशीन नहीं है।"],
@@ -408,7 +409,7 @@ export const TEXTS = {
   replicas3: ["on 3 or more", "3 या ज़्यादा पर"],
   layerReplicas: ["{layers}: {count}", "{layers}: {count}"],
 
-  activity: ["Usage through this coordinator", "इस समन्वयक से उपयोग"],
+  activity: ["Usage of the pool", "पूल का उपयोग"],
   period: ["Period", "अवधि"],
   ago: ["{time} ago", "{time} पहले"],
   tokensPer_minute: ["Tokens per minute", "प्रति मिनट टोकन"],
@@ -477,7 +478,7 @@ export const TEXTS = {
   status_away: ["offline", "ऑफ़लाइन"],
 
   events: ["What happened", "क्या हुआ"],
-  noEvents: ["Nothing since this coordinator started.", "इस समन्वयक के शुरू होने से अब तक कुछ नहीं।"],
+  noEvents: ["Nothing has happened yet.", "अभी तक कुछ नहीं हुआ।"],
   joined: ["{who} joined", "नई: {who}"],
   left: ["{who} left", "चली गई: {who}"],
   leaving: ["{who} is about to leave", "जाने वाली: {who}"],
@@ -1534,8 +1535,8 @@ export const TEXTS = {
 
   backup: ["Backup", "बैकअप"],
   backupIntro: [
-    "A file with the coordinators’ shared state: accounts, rules, the ledger and model locations. It contains no secrets. A new pool can be restored from it.",
-    "एक फ़ाइल, जिसमें समन्वयकों का सारा साझा हिसाब है: खाते, नियम, लेन-देन, मॉडलों का पता। इसमें कोई गुप्त बात नहीं। इससे नया पूल शुरू हो सकता है।",
+    "A file with the coordinators’ shared state: accounts, rules, the ledger and model locations. It contains no credentials. A new pool can be restored from it.",
+    "एक फ़ाइल, जिसमें समन्वयकों का सारा साझा हिसाब है: खाते, नियम, लेन-देन, मॉडलों का पता। इसमें साइन इन की कोई कुंजी नहीं। इससे नया पूल शुरू हो सकता है।",
   ],
   backupDownload: ["Download a backup", "बैकअप डाउनलोड करें"],
   backupDaily: [

@@ -2,7 +2,9 @@ package coop.sahkar.coordinator.gateway.alerts;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ModelState;
@@ -56,9 +58,14 @@ class AlertTrackerTest {
         return run(tracker, minutes, state, Map.of());
     }
 
+    private AlertTracker tracker(PageVisibility visibility) {
+        WorkerPseudonyms pseudonyms = new WorkerPseudonyms(() -> new HmacSecret(new byte[] {1}));
+        return new AlertTracker(visibility, pseudonyms, "https://pool.test", now);
+    }
+
     @Test
     void anOutageAndItsEndAreReportedOnceAndAFlapIsNot() {
-        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, "https://pool.test", now);
+        AlertTracker tracker = tracker(PageVisibility.NAMES);
         for (int i = 0; i < 20; i++) {
             assertThat(run(tracker, 2, ModelState.MODEL_STATE_UNAVAILABLE)).isEmpty();
             assertThat(run(tracker, 1, ModelState.MODEL_STATE_ON_DEMAND)).isEmpty();
@@ -74,20 +81,12 @@ class AlertTrackerTest {
     @Test
     void messagesShowNoMoreThanVisitorsSee() {
         assertThat(
-                        run(
-                                        new AlertTracker(
-                                                PageVisibility.POOL, "https://pool.test", now),
-                                        5,
-                                        ModelState.MODEL_STATE_UNAVAILABLE)
+                        run(tracker(PageVisibility.POOL), 5, ModelState.MODEL_STATE_UNAVAILABLE)
                                 .getFirst())
                 .contains("tiny is down", "paused until Tue 07:00 UTC")
                 .doesNotContain("w-1", "Kitchen", "asha");
         assertThat(
-                        run(
-                                        new AlertTracker(
-                                                PageVisibility.NOTHING, "https://pool.test", now),
-                                        5,
-                                        ModelState.MODEL_STATE_UNAVAILABLE)
+                        run(tracker(PageVisibility.NOTHING), 5, ModelState.MODEL_STATE_UNAVAILABLE)
                                 .getFirst())
                 .doesNotContain("tiny", "paused");
     }
@@ -96,7 +95,7 @@ class AlertTrackerTest {
     void anExpiringCertificateIsReportedDailyInItsLastWeek() {
         Map<String, Instant> certificates =
                 Map.of("The HTTPS certificate", Instant.ofEpochMilli(now).plus(Duration.ofDays(9)));
-        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, "https://pool.test", now);
+        AlertTracker tracker = tracker(PageVisibility.POOL);
         assertThat(run(tracker, 2 * 24 * 60, ModelState.MODEL_STATE_READY, certificates)).isEmpty();
         assertThat(run(tracker, 3 * 24 * 60, ModelState.MODEL_STATE_READY, certificates))
                 .hasSize(3)
@@ -105,7 +104,7 @@ class AlertTrackerTest {
 
     @Test
     void aModelThatNeverRanIsNotDown() {
-        AlertTracker tracker = new AlertTracker(PageVisibility.NAMES, "https://pool.test", now);
+        AlertTracker tracker = tracker(PageVisibility.NAMES);
         PoolStatus.Builder status = status(ModelState.MODEL_STATE_UNAVAILABLE).toBuilder();
         status.getModelsBuilder(0).setFirstLoad(true);
         for (int i = 0; i < 10; i++, now += MINUTE) {
@@ -115,7 +114,7 @@ class AlertTrackerTest {
 
     @Test
     void aDisputeAndAQuarantineAreEachReportedOnce() {
-        AlertTracker tracker = new AlertTracker(PageVisibility.POOL, "https://pool.test", now);
+        AlertTracker tracker = tracker(PageVisibility.POOL);
         PoolStatus.Builder status = status(ModelState.MODEL_STATE_READY).toBuilder();
         status.getWorkersBuilder(0).getChecksBuilder().setDispute("a witness found a difference");
         List<String> messages = new ArrayList<>();

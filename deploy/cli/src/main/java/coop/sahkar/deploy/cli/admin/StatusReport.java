@@ -446,7 +446,7 @@ public final class StatusReport {
         }
         return """
 
-        repairs: %d running, %d finished, %d failed
+        repairs: %d running, %d finished, %d failed (at this coordinator)
         on workers: %d routes renewed, %d sessions taken over, %d positions recomputed
         """
                         .formatted(

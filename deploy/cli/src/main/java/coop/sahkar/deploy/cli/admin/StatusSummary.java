@@ -77,7 +77,7 @@ final class StatusSummary {
                     "audits: %d passed, %d failed"
                             .formatted(audits.getAgreed(), audits.getOutvoted()));
         }
-        return parts.isEmpty() ? "" : line(String.join("; ", parts));
+        return parts.isEmpty() ? "" : line(String.join("; ", parts) + " (at this coordinator)");
     }
 
     private static String workers(PoolStatus status) {

@@ -109,6 +109,7 @@ public final class PoolHistory {
                         empty.members(),
                         empty.assembly(),
                         empty.governance(),
+                        empty.dashboard(),
                         empty.recent()),
                 startMillis);
     }

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.placement.Distances;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.Cluster;
+import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
@@ -140,6 +141,7 @@ final class GapMonitor {
                         Membership.EMPTY,
                         ProposalRegistry.EMPTY,
                         Governance.EMPTY,
+                        DashboardState.EMPTY,
                         List.of());
         var presence = new Liveness(() -> fresh, leases, world::nowMillis).snapshot();
         PlacementController decision = Invariants.strictController(new TreeMap<>());

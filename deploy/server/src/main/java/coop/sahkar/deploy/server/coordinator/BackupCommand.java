@@ -32,7 +32,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Back up the coordinators' replicated state to a file.",
             "",
-            "The backup holds models and their manifests, workers, placement, policy and addresses, but no secrets. Any coordinator can provide it, including every change acknowledged so far. The file is written atomically.",
+            "The backup holds models and their manifests, workers, placement, policy and addresses, but no credentials. Any coordinator can provide it, including every change acknowledged so far. The file is written atomically.",
             ""
         },
         footer = {
