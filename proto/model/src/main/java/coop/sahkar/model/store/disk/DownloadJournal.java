@@ -18,7 +18,8 @@ import java.util.regex.Pattern;
  * data is hashed again on resume, so appends need no fsync, and damaged lines are skipped.
  */
 final class DownloadJournal implements AutoCloseable {
-    private static final Pattern LINE = Pattern.compile("(\\d{1,9}) (\\d{1,18})");
+    private static final Pattern LINE =
+            Pattern.compile("^(\\d{1,9}) (\\d{1,18})\n", Pattern.MULTILINE);
 
     private final BufferedWriter writer;
 
@@ -30,12 +31,9 @@ final class DownloadJournal implements AutoCloseable {
     static SortedMap<Integer, Long> read(Path path) throws IOException {
         SortedMap<Integer, Long> recorded = new TreeMap<>();
         try {
-            for (String line : Files.readAllLines(path, StandardCharsets.ISO_8859_1)) {
-                Matcher fields = LINE.matcher(line);
-                if (fields.matches()) {
-                    recorded.put(
-                            Integer.parseInt(fields.group(1)), Long.parseLong(fields.group(2)));
-                }
+            Matcher line = LINE.matcher(Files.readString(path, StandardCharsets.ISO_8859_1));
+            while (line.find()) {
+                recorded.put(Integer.parseInt(line.group(1)), Long.parseLong(line.group(2)));
             }
         } catch (NoSuchFileException e) {
             return recorded;
