@@ -96,6 +96,11 @@ public final class CoordinatorIdentity implements AutoCloseable {
                             && CertificateAuthority.hasKeyIdentifiers(credentials.certificate()))) {
                 // The log connects to itself with this certificate, before renewal starts.
                 var _ = identity.renew(tls, null, List.of());
+            } else if (!isValid(credentials, time)) {
+                // It expired while this machine was off, and the other logs would refuse it.
+                var _ =
+                        identity.reissue(
+                                tls, Hosts.of(credentials.certificate()), folder.coordinators());
             }
             return identity;
         } catch (IdentityException e) {
