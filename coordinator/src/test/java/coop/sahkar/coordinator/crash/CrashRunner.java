@@ -84,7 +84,7 @@ final class CrashRunner {
             for (int step = 0; line != null && step < MAX_STEPS; step++) {
                 sendSignal(process, "STOP");
                 SortedMap<String, String> now = fingerprint(folder);
-                if (step == 0 || !now.equals(before)) {
+                if (step == 0 || line.startsWith("end ") || !now.equals(before)) {
                     Path copy = scratch.resolve("remains-" + step);
                     copy(folder, copy);
                     all.add(state(step, line, describeChange(before, now), copy));

@@ -26,7 +26,6 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.io.TempDir;
@@ -41,6 +40,9 @@ import org.junit.jupiter.api.io.TempDir;
 class PowerCutTest {
     /** Most of starting and stopping a coordinator is waiting. */
     private static final int CONCURRENT_STARTS = 8;
+
+    /** An append can be torn in many ways, so it is cut this many times as often. */
+    private static final int APPEND_WEIGHT = 5;
 
     private static final int MAX_FAILURES = 3;
     private static final List<String> NODES = List.of("founder", "follower", "worker");
@@ -117,8 +119,13 @@ class PowerCutTest {
     private static void cutPower(String node, int cuts, int seed, Check check) throws Exception {
         DiskHistory history = Objects.requireNonNull(HISTORIES.get(node));
         SplittableRandom random = new SplittableRandom(seed);
-        List<Integer> points =
-                new ArrayList<>(IntStream.rangeClosed(1, history.events().size()).boxed().toList());
+        List<Integer> points = new ArrayList<>();
+        for (int i = 0; i < history.events().size(); i++) {
+            boolean append =
+                    history.events().get(i) instanceof DiskHistory.Write write
+                            && write.offset() > 0;
+            points.addAll(Collections.nCopies(append ? APPEND_WEIGHT : 1, i + 1));
+        }
         Collections.shuffle(points, random);
         Queue<String> failures = new ConcurrentLinkedQueue<>();
         List<Callable<Path>> checks = new ArrayList<>();
@@ -147,7 +154,7 @@ class PowerCutTest {
                 result.get();
             }
         }
-        System.out.printf("%s: %d cuts among %d events%n", node, cuts, points.size());
+        System.out.printf("%s: %d cuts among %d events%n", node, cuts, history.events().size());
         assertThat(failures).isEmpty();
     }
 
