@@ -44,10 +44,14 @@ class PublicAddressCheckTest {
     private boolean acceptsWorkers = true;
     private boolean onServer = true;
     private int port;
+    private List<String> records = List.of();
 
     private final class MappedNetwork implements PublicAddressCheck.Network {
         @Override
         public List<InetAddress> resolve(String host) throws UnknownHostException {
+            if (host.equals("redundant.test")) {
+                return records.stream().map(InetAddress::ofLiteral).toList();
+            }
             String address = DNS.get(host);
             if (address == null) {
                 throw new UnknownHostException(host);
@@ -148,6 +152,21 @@ class PublicAddressCheckTest {
                     .extracting(Finding::urgency)
                     .contains(Urgency.NOW);
         }
+    }
+
+    @Test
+    void severalCoordinatorsNeedSeveralServersInDns() {
+        assertThat(redundancyProblems(1, "127.0.0.1")).isEmpty();
+        assertThat(redundancyProblems(3, "127.0.0.1", "127.0.0.2")).isEmpty();
+        assertThat(redundancyProblems(3, "127.0.0.1", "::1"))
+                .containsExactly(FindingType.SINGLE_DNS_ADDRESS);
+    }
+
+    private List<FindingType> redundancyProblems(int coordinators, String... addresses) {
+        records = List.of(addresses);
+        PublicAddressCheck check = newCheck();
+        check.checkRedundancy(new PublicAddress("redundant.test", port), coordinators);
+        return problems(check);
     }
 
     @Test
