@@ -23,6 +23,9 @@ import java.util.TreeMap;
 public final class PoolEventLoop implements AutoCloseable {
     private static final int TICK_MILLIS = 2_000;
 
+    /** How long after the gateway's start a worker may take to reconnect without an event. */
+    static final int RECONNECT_TICKS = 60_000 / TICK_MILLIS;
+
     /** Further changes follow on the next tick. */
     private static final int MAX_WORKERS_PER_ENTRY = 4096;
 
@@ -32,6 +35,7 @@ public final class PoolEventLoop implements AutoCloseable {
     private final RepairLog repairLog;
     private final Time time;
     private final PeriodicTask loop;
+    private long servingTicks;
     private long reportedFinished;
     private long reportedFailed;
 
@@ -59,6 +63,7 @@ public final class PoolEventLoop implements AutoCloseable {
         if (!dashboard.isServing() || log.leaderId().isEmpty()) {
             return;
         }
+        servingTicks++;
         boolean replicated = dashboard.isReplicated();
         Command.RecordEvents events =
                 new Command.RecordEvents(
@@ -92,11 +97,12 @@ public final class PoolEventLoop implements AutoCloseable {
     }
 
     /** A worker keeps its state while it has time to reconnect to a restarted coordinator. */
-    private static PoolEvent.Type eventFor(WorkerPresence worker, PoolEvent.Type previous) {
+    private PoolEvent.Type eventFor(WorkerPresence worker, PoolEvent.Type previous) {
+        boolean reconnecting = worker.lastHeardMillis() == 0 && servingTicks <= RECONNECT_TICKS;
         return switch (worker.state()) {
             case CONNECTED -> PoolEvent.Type.JOINED;
             case LEAVING -> PoolEvent.Type.LEAVING;
-            case DISCONNECTED, GONE -> PoolEvent.Type.LEFT;
+            case DISCONNECTED, GONE -> reconnecting ? previous : PoolEvent.Type.LEFT;
             case AWAITED -> previous;
         };
     }

@@ -57,7 +57,7 @@ class DashboardTest {
         attach("b");
         long second = tick();
         assertThat(dashboard.state().worker("a").sinceMillis()).isEqualTo(first);
-        leases.onStreamClosed("a", stream, 0);
+        leases.onStreamClosed("a", stream, 1);
         assertThat(log.propose(new Command.ExcludeWorker(new Exclusion("b", "wrong", 1))))
                 .isEmpty();
         long third = tick();
@@ -99,11 +99,23 @@ class DashboardTest {
         dashboard.count(Bucket.NONE, 0);
         postUsage();
         dashboard.setServing(false);
-        leases.onStreamClosed("a", stream, 0);
+        leases.onStreamClosed("a", stream, 1);
         tick();
         dashboard.setServing(true);
         newLoop(new LeaseTable(0)).tick();
         assertThat(log.state()).isSameAs(before);
+    }
+
+    @Test
+    void afterASlowStartAWorkerHasAMinuteToReconnect() {
+        log.raiseFeatureLevel();
+        attach("a");
+        tick();
+        PoolEventLoop restarted = newLoop(new LeaseTable(-log.state().policy().leaseMillis()));
+        IntStream.range(0, PoolEventLoop.RECONNECT_TICKS).forEach(_ -> restarted.tick());
+        assertThat(dashboard.state().worker("a").lastEvent()).isEqualTo(PoolEvent.Type.JOINED);
+        restarted.tick();
+        assertThat(dashboard.state().worker("a").lastEvent()).isEqualTo(PoolEvent.Type.LEFT);
     }
 
     @Test
@@ -191,13 +203,13 @@ class DashboardTest {
     }
 
     private PoolEventLoop newLoop(LeaseTable table) {
-        return new PoolEventLoop(log, dashboard, new Liveness(log, table, () -> 0), repairs, time);
+        return new PoolEventLoop(log, dashboard, new Liveness(log, table, () -> 1), repairs, time);
     }
 
     /** Returns the id of the worker's stream. */
     private long attach(String id) {
         log.propose(new Command.RegisterWorker(Fixtures.worker(id, 100, 1)));
-        return leases.attached(id, 0);
+        return leases.attached(id, 1);
     }
 
     private void repair(String lost, boolean succeeds) {
