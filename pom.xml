@@ -678,6 +678,12 @@
                         <systemPropertyVariables>
                             <sahkar.campaign>${campaign}</sahkar.campaign>
                         </systemPropertyVariables>
+                        <environmentVariables>
+                            <!-- As the launcher sets them. -->
+                            <OMP_WAIT_POLICY>active</OMP_WAIT_POLICY>
+                            <GOMP_SPINCOUNT>40000</GOMP_SPINCOUNT>
+                            <GGML_CUDA_MMQ_PREC>q8</GGML_CUDA_MMQ_PREC>
+                        </environmentVariables>
                     </configuration>
                 </plugin>
                 <plugin>
@@ -698,6 +704,10 @@
                             <!-- What lives for half a minute does not live to see what the second compiler is good for, and on a busy machine
                                  would be over before a compiler that makes way for others had begun. The first one compiles what is run, not all that was recorded, and hastily. -->
                             <SAHKAR_JAVA_OPTS>-XX:TieredStopAtLevel=1 -XX:CompilerThreadPriority=0 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining -XX:C1MaxInlineSize=12 -XX:C1MaxInlineLevel=3</SAHKAR_JAVA_OPTS>
+                            <!-- As the launcher sets them. -->
+                            <OMP_WAIT_POLICY>active</OMP_WAIT_POLICY>
+                            <GOMP_SPINCOUNT>40000</GOMP_SPINCOUNT>
+                            <GGML_CUDA_MMQ_PREC>q8</GGML_CUDA_MMQ_PREC>
                         </environmentVariables>
                     </configuration>
                     <executions>

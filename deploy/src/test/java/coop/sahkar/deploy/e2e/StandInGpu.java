@@ -147,7 +147,7 @@ record StandInGpu(Path release, Backend backend) {
                 new ProcessBuilder(
                         program.toString(), plugin().toString(), model.toString(), "" + kvCells);
         process.command().addAll(List.of(arguments));
-        // A worker on Metal sets this.
+        // Only a worker on Metal runs with this.
         process.environment().remove("LLAMA_KV_ROWS_DISABLE");
         // ggml looks for its CPU backend in the working directory.
         process.directory(release.toFile());

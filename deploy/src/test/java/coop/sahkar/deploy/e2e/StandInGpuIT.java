@@ -87,6 +87,9 @@ class StandInGpuIT {
         java.environment().put("CLASSPATH", System.getProperty("java.class.path"));
         // Makes the worker look for GPUs on a machine without any.
         java.environment().put("GGML_VK_VISIBLE_DEVICES", "0");
+        if (backend == Backend.METAL) {
+            java.environment().put("LLAMA_KV_ROWS_DISABLE", "1"); // as the launcher does on a Mac
+        }
         System.out.print(LlamaVision.run(gpu.skippingHoles(java), scratch.resolve("checks.log")));
     }
 }

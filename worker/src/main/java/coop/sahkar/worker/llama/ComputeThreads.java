@@ -50,16 +50,6 @@ public final class ComputeThreads {
         this.tuner = new ThreadTuner(threads, this::freeProcessors);
     }
 
-    /**
-     * Limits how long OpenMP's threads spin, to about a millisecond. By default they keep a core
-     * for milliseconds after a batch, which the next stage on this machine needs; and they hardly
-     * spin at all once two Java threads have computed. Call before llama.cpp is loaded.
-     */
-    static void configureOpenMp() {
-        NativeEnvironment.setDefault("OMP_WAIT_POLICY", "active");
-        NativeEnvironment.setDefault("GOMP_SPINCOUNT", "40000");
-    }
-
     private double freeProcessors() {
         double others = Math.max(0, system.getCpuLoad() - system.getProcessCpuLoad());
         return system.getAvailableProcessors() * (1 - others);

@@ -228,10 +228,6 @@ public final class LlamaLibrary {
 
     private static LlamaLibrary load(Path origin, List<Path> files, boolean backends)
             throws StageException {
-        ComputeThreads.configureOpenMp();
-        // An RTX 50 would round the activations of FP4 weights to four bits, which no self-test can
-        // tell from a fault.
-        NativeEnvironment.setDefault("GGML_CUDA_MMQ_PREC", "q8");
         try {
             SymbolLookup lookup =
                     files.stream()

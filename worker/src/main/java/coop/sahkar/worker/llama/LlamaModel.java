@@ -139,12 +139,6 @@ public final class LlamaModel implements AutoCloseable {
             BooleanSupplier cancelled)
             throws StageException {
         checkFile(file);
-        if (placement.shares().stream().anyMatch(share -> share.card().isMetal())) {
-            // For its lists of KV rows, Metal reserves a copy of a layer's whole cache per
-            // sequence.
-            // Without them, attention masks the used part of the cache, as it does on Vulkan.
-            NativeEnvironment.setDefault("LLAMA_KV_ROWS_DISABLE", "1");
-        }
         boolean loadMtp = mtp && library.hasMtp();
         MemorySegment raw;
         LOAD_LOCK.lock();
