@@ -17,6 +17,9 @@ rem Direct links share one port between several sockets.
 set "JVM_OPTIONS_WORKER=%JVM_OPTIONS_WORKER% -Dsun.net.useExclusiveBind=false"
 set "JVM_OPTIONS_OWN=%JVM_OPTIONS_OTHER%"
 if "%~1"=="worker" set "JVM_OPTIONS_OWN=%JVM_OPTIONS_WORKER%"
+set "main=Sahkar"
+if "%~1"=="worker" if not defined SAHKAR_WATCHDOG set "main=restart.WatchdogMain"
+if not "%main%"=="Sahkar" set "JVM_OPTIONS_OWN=-Xms4m -Xmn1m -XX:TieredStopAtLevel=1 -XX:-UsePerfData"
 rem An RTX 50 would round some activations to four bits, and OpenMP's threads would spin for 200 ms after each batch.
 if not defined GGML_CUDA_MMQ_PREC set "GGML_CUDA_MMQ_PREC=q8"
 if not defined KMP_BLOCKTIME set "KMP_BLOCKTIME=1"
@@ -25,7 +28,7 @@ set "libraries="
 if not exist "%home%\tmp" mkdir "%home%\tmp" 2>nul
 if exist "%home%\tmp" set libraries="-Djna.tmpdir=%home%\tmp" "-Dio.netty.native.workdir=%home%\tmp" "-Dorg.apache.ratis.thirdparty.io.netty.native.workdir=%home%\tmp"
 set "CLASSPATH=%home%\lib\*"
-"%java%" -XX:+UseSerialGC %JVM_OPTIONS_OWN% %libraries% -Dstdout.encoding=UTF-8 -Dstderr.encoding=UTF-8 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.Sahkar %*
+"%java%" -XX:+UseSerialGC %JVM_OPTIONS_OWN% %libraries% -Dstdout.encoding=UTF-8 -Dstderr.encoding=UTF-8 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.%main% %*
 exit /b %errorlevel%
 
 :without_java

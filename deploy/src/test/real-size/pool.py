@@ -100,7 +100,8 @@ class Pool:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env=os.environ | environment,
+                # The scenarios kill and measure a worker by this process id.
+                env=os.environ | {"SAHKAR_WATCHDOG": "off"} | environment,
                 start_new_session=True,
             )
         self.processes.append(process)

@@ -34,12 +34,7 @@ class AdviceOptionsTest {
     private static final Map<String, List<String>> SPEAKERS =
             Map.of(
                     "home",
-                    List.of(
-                            "Founder",
-                            "HomePool",
-                            "HomeWorker",
-                            "PendingModel",
-                            "LocalOperatorTools"),
+                    List.of("Founder", "HomePool", "PendingModel", "LocalOperatorTools"),
                     "worker",
                     List.of("WorkerConsole", "ConnectionReporter", "WorkerJoin"),
                     "publish",

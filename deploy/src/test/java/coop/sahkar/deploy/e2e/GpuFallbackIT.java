@@ -380,9 +380,7 @@ class GpuFallbackIT {
 
     /** A pool's child ignores Ctrl-C, and so does a background job. */
     private static List<String> interruptible(List<String> command) {
-        return withEnvironment(
-                "--default-signal=INT,HUP",
-                command.stream().filter(word -> !word.equals("--exit-with-parent")).toList());
+        return withEnvironment("--default-signal=INT,HUP", TestPool.withWatchdog(command));
     }
 
     private static List<String> withEnvironment(String variable, List<String> command) {

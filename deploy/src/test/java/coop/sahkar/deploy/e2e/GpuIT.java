@@ -98,7 +98,7 @@ class GpuIT {
                     pool.startWorkerIn(
                             command ->
                                     withGpu(
-                                            command,
+                                            TestPool.withWatchdog(command),
                                             "LD_PRELOAD=" + driver,
                                             "CARD_LOST_FILE=" + lost),
                             "gpu");
@@ -110,7 +110,7 @@ class GpuIT {
 
             assertSurvives(pool, gpuWorker, _ -> Files.createFile(lost));
             gpuWorker.awaitOutput("its driver just crashed");
-            assertThat(gpuWorker.alive()).as("the same process").isTrue();
+            assertThat(gpuWorker.alive()).as("the watchdog").isTrue();
             assertMatchesTheCpu(pool.client().complete(question(pool)));
         }
     }

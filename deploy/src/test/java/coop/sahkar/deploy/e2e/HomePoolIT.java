@@ -164,7 +164,7 @@ class HomePoolIT {
         awaitOutput(home, "Serving");
         assertThat(desktop.succeed("models")).contains("sahkar-tiny");
         kill(home, "worker");
-        awaitOutput(home, "worker failed with exit code 137, and restarts in 10 s");
+        awaitOutput(home, "worker failed with exit code 137, and restarts in 1 s");
         await().untilAsserted(() ->
                 assertThat(home.output()).containsSubsequence("restarts in", "Serving"));
         assertThat(desktop.succeed("doctor", "--no-speed-report"))

@@ -3,11 +3,13 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.deploy.cli.restart.WatchdogMain;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** A coordinator or worker process that a test can signal and kill. */
@@ -71,9 +73,14 @@ final class Node implements AutoCloseable {
         process.getOutputStream().close();
     }
 
-    /** Kills the process with SIGKILL. */
+    /** Kills the process with SIGKILL. A watchdog's worker is killed too, as by a power cut. */
     void kill() throws InterruptedException {
-        process.destroyForcibly().waitFor();
+        boolean watchdog =
+                process.info().commandLine().orElse("").contains(WatchdogMain.class.getName());
+        List<ProcessHandle> workers = watchdog ? process.children().toList() : List.of();
+        process.destroyForcibly();
+        workers.forEach(ProcessHandle::destroyForcibly);
+        process.waitFor();
     }
 
     /** Sends a signal by its name, such as STOP or CONT. */

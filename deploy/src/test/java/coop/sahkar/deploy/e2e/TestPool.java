@@ -342,6 +342,11 @@ final class TestPool extends Pool {
                 command -> network.inNamespace(id, command), id, options.toArray(String[]::new));
     }
 
+    /** Changes a worker's command to that of a donor, which runs under a watchdog. */
+    static List<String> withWatchdog(List<String> command) {
+        return command.stream().filter(word -> !word.equals("--exit-with-parent")).toList();
+    }
+
     private Node start(Distribution from, String id, List<String> arguments) throws IOException {
         ProcessBuilder command = from.command(arguments);
         command.environment().putAll(environment);

@@ -277,6 +277,7 @@ class WindowsIT {
                 .pollInterval(Duration.ofSeconds(1))
                 .until(() -> pool.links().equals(List.of("hole_punch", "hole_punch")));
 
+        abortAndServeAgain();
         assertThat(finish(powershell("sahkar limits --name 'नमस्ते café'")))
                 .as("in a console")
                 .contains("नमस्ते café");
@@ -284,6 +285,26 @@ class WindowsIT {
         assertThat(cmd("sahkar pause")).contains("Paused until you resume");
         assertThat(cmd("sahkar resume")).contains("The worker is running");
         assertThat(cmd("sahkar drain")).contains("The worker has left");
+    }
+
+    /** Wine turns SIGABRT into an unhandled exception. The model needs both workers. */
+    private void abortAndServeAgain() throws IOException {
+        Path pidFile = profile().resolve(".local/share/sahkar/worker/worker.pid");
+        String pid = Files.readString(pidFile);
+        long startNanos = System.nanoTime();
+        pc.run(
+                "sh",
+                "-c",
+                "kill -ABRT $(pgrep --ns $$ --nslist net -f 'java[.]exe.*cli[.]Sahkar worker')");
+        await("the end of the worker").until(() -> !Files.readString(pidFile).equals(pid));
+        await("a completion")
+                .until(() -> {
+                    Node chat = start("sahkar chat --temperature 0 \"What is a worker?\"");
+                    return TestInternet.awaitExit(chat) == 0 && chat.output().contains("volunteer");
+                });
+        System.out.printf(
+                "Under Wine, an aborted worker completed a chat again after %d s%n",
+                Duration.ofNanos(System.nanoTime() - startNanos).toSeconds());
     }
 
     private static void awaitBothWorkers(PublicPool pool) {

@@ -372,9 +372,9 @@ public final class LlamaLibrary {
         gpuFailed = true;
     }
 
-    /** See {@link GpuCrashRestart#install}. */
-    public void restartOnGpuCrash(GpuBackend backend, Consumer<String> onCrash) {
-        GpuCrashRestart.install(symbols, PROCESS_ARENA, backend, onCrash);
+    /** See {@link GpuCrashHandler#install}. */
+    public void onGpuCrash(Consumer<String> onCrash) {
+        GpuCrashHandler.install(symbols, PROCESS_ARENA, onCrash);
     }
 
     /** True after {@link #markGpuFailed} was called. */

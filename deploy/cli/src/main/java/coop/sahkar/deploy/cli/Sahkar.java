@@ -2,6 +2,8 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.base.process.WatchdogLink;
+import coop.sahkar.base.process.WatchdogLink.Event;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.service.ServiceCommand;
@@ -90,6 +92,9 @@ public final class Sahkar implements Runnable {
         try {
             return command.execute(args);
         } catch (Error error) { // picocli passes only exceptions to the handler.
+            if (error instanceof OutOfMemoryError) {
+                WatchdogLink.requestRestart(Event.OUT_OF_MEMORY);
+            }
             return handler.report(error, command.getErr());
         }
     }
@@ -124,6 +129,7 @@ public final class Sahkar implements Runnable {
                                 ? WindowsProcess.arguments(Sahkar.class, args)
                                 : args,
                         System.getenv());
+        WatchdogLink.report(Event.EXITING, "");
         System.exit(LaunchAgent.exitCode(code, args.length == 0 ? "" : args[0], System.getenv()));
     }
 

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.worker;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.base.process.WatchdogLink.Signal;
 import coop.sahkar.donor.DrainProgressFile;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.WorkerDrain;
@@ -58,6 +59,20 @@ class WorkerShutdownTest {
             var _ = sendFirstSignal(shutdown);
             shutdown.onSignal();
             assertThat(halts).hasValue(1);
+        }
+    }
+
+    @Test
+    void aSignalThatTheWatchdogAlsoForwardsCountsOnce() {
+        try (WorkerShutdown shutdown = shutdown(HANG_SECONDS)) {
+            shutdown.setWorker(Optional::empty);
+            shutdown.receive(Signal.INT, false);
+            shutdown.receive(Signal.INT, true);
+            assertThat(lines).doesNotContain("Leaving immediately");
+
+            shutdown.receive(Signal.INT, true);
+            shutdown.receive(Signal.INT, false);
+            assertThat(lines).containsOnlyOnce("Leaving immediately");
         }
     }
 

@@ -34,6 +34,7 @@ public final class WindowsProcess {
     private static final int ES_CONTINUOUS = 0x8000_0000;
     private static final int ES_SYSTEM_REQUIRED = 1;
     private static final int CTRL_CLOSE_EVENT = 2;
+    private static final int SEM_NOGPFAULTERRORBOX = 2;
     private static final long CURRENT_PROCESS = -1;
 
     /** The size of {@code CONSOLE_SCREEN_BUFFER_INFO}, which begins with the width. */
@@ -149,6 +150,11 @@ public final class WindowsProcess {
                             MEMORY_COUNTERS_BYTES);
             return counters.get(JAVA_LONG, WORKING_SET_OFFSET);
         }
+    }
+
+    /** Lets this process and its children end at a crash, instead of waiting in a dialog. */
+    public static void disableCrashDialog() {
+        int _ = kernel("SetErrorMode", kernel("GetErrorMode") | SEM_NOGPFAULTERRORBOX);
     }
 
     /** Gives the owner's programs priority over the worker. */

@@ -1,6 +1,7 @@
 package coop.sahkar.donor.install;
 
 import coop.sahkar.base.Release;
+import coop.sahkar.base.process.WatchdogLink;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.donor.AutoUpgrade;
 import coop.sahkar.donor.service.AutomaticStart;
@@ -109,6 +110,10 @@ public record ScriptInstaller(
         // A system service has no HOME, and the script finds the installation by it.
         script.environment().put("HOME", file("../../..").toString());
         script.environment().put(AutomaticStart.VARIABLE, "yes");
+        // The next release starts a watchdog of its own.
+        script.environment()
+                .computeIfPresent(
+                        WatchdogLink.VARIABLE, (_, value) -> value.equals("off") ? value : null);
         return script.start();
     }
 }

@@ -1,7 +1,7 @@
 package coop.sahkar.donor.service;
 
 import coop.sahkar.base.process.SahkarHome;
-import coop.sahkar.worker.llama.GpuCrashRestart;
+import coop.sahkar.base.process.WatchdogLink;
 import java.nio.file.Files;
 import java.util.Optional;
 
@@ -12,16 +12,21 @@ public final class AutomaticStart {
 
     private AutomaticStart() {}
 
-    /** True if a service manager, an upgrade or a GPU's crash has started this command. */
+    /** True if a service manager, an upgrade or a crash has started this command. */
     public static boolean isCurrent(String command) {
         return System.getenv(VARIABLE) != null
                 || Long.toString(ProcessHandle.current().pid())
                         .equals(System.getenv("SYSTEMD_EXEC_PID"))
                 || LaunchAgent.runs(command, System.getenv())
-                || GpuCrashRestart.isRestarted()
+                || WatchdogLink.isRestart()
                 // An older release's upgrade sets no variable.
-                || Optional.ofNullable(SahkarHome.folderOrNull())
-                        .filter(home -> Files.exists(home.resolve("../../starting")))
-                        .isPresent();
+                || isUnconfirmedUpgrade();
+    }
+
+    /** True while the installer waits to see whether a new release works. */
+    public static boolean isUnconfirmedUpgrade() {
+        return Optional.ofNullable(SahkarHome.folderOrNull())
+                .filter(home -> Files.exists(home.resolve("../../starting")))
+                .isPresent();
     }
 }

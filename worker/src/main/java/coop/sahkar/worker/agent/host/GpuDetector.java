@@ -1,13 +1,14 @@
 package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.base.files.FileTrees;
+import coop.sahkar.base.process.WatchdogLink;
+import coop.sahkar.base.process.WatchdogLink.Event;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.llama.Gpu;
 import coop.sahkar.worker.llama.GpuBackend;
-import coop.sahkar.worker.llama.GpuCrashRestart;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
@@ -26,8 +27,9 @@ import org.jspecify.annotations.Nullable;
  * Finds the GPUs that a worker may use, and tells the donor why others are not used.
  *
  * <p>A GPU driver can crash the whole process, so each backend first passes a {@link BackendProbe}.
- * {@link GpuCrashRestart} handles the later crashes that can be intercepted. For the rest, a {@link
- * CrashMarker} counts against the backend. The next backend takes the place of one that has failed.
+ * After a later crash, the watchdog restarts the worker without that backend. During a load, a
+ * {@link CrashMarker} counts against the backend. The next backend takes the place of one that has
+ * failed.
  */
 public final class GpuDetector {
 
@@ -99,7 +101,9 @@ public final class GpuDetector {
                         .flatMap(library::backendOf)
                         .orElse(null);
         if (ownProcess) {
-            Optional.ofNullable(active).ifPresent(this::blameCrashesOn);
+            Optional.ofNullable(active)
+                    .ifPresentOrElse(
+                            this::blameCrashesOn, () -> WatchdogLink.report(Event.GPU_BACKEND, ""));
         }
         for (String name : all.isEmpty() ? List.<String>of() : gpuUse.cards()) {
             if (all.stream().noneMatch(gpu -> gpu.isNamedBy(name))) {
@@ -142,7 +146,7 @@ public final class GpuDetector {
                     verdicts.onUnexplainedEnd(backend);
                 }
             }
-            if (GpuCrashRestart.hasCrashed(backend)) {
+            if (WatchdogLink.hasFailed(backend.name())) {
                 return verdicts.failure(backend)
                         .map(reason -> reason + remedy(backend))
                         .or(() ->
@@ -247,15 +251,15 @@ public final class GpuDetector {
     }
 
     private void blameCrashesOn(GpuBackend backend) {
-        library.restartOnGpuCrash(
-                backend,
-                reason -> {
-                    if (crashMarker.read().isPresent()
-                            && !BackendProbe.OUT_OF_MEMORY.matcher(reason).find()) {
-                        verdicts.onCrash(backend);
-                        deleteCrashMarker();
-                    }
-                });
+        WatchdogLink.report(Event.GPU_BACKEND, backend.name());
+        library.onGpuCrash(reason -> {
+            if (crashMarker.read().isPresent()
+                    && !BackendProbe.OUT_OF_MEMORY.matcher(reason).find()) {
+                verdicts.onCrash(backend);
+                deleteCrashMarker();
+            }
+            WatchdogLink.requestRestart(Event.GPU_FAILED);
+        });
     }
 
     /** Forgets what the worker with this data folder has held against any backend. */
@@ -319,7 +323,7 @@ public final class GpuDetector {
             remedy = remedy(backend) + ". If it recurs, undo any overclocking";
             deleteCrashMarker();
             if (restart && !backend.name().equals(GpuBackend.BUILT_IN)) {
-                GpuCrashRestart.restartIfInstalled(finding);
+                WatchdogLink.requestRestart(Event.GPU_FAILED);
             }
         }
         disable(finding + remedy);

@@ -4,6 +4,8 @@ import coop.sahkar.base.Release;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.base.process.WatchdogLink;
+import coop.sahkar.base.process.WatchdogLink.Event;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.connect.ExposeOption;
@@ -202,6 +204,7 @@ public final class WorkerCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
+        WatchdogLink.connect();
         if (drainSeconds != null && drainSeconds < 0) {
             throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
         }
@@ -251,6 +254,7 @@ public final class WorkerCommand extends Subcommand {
             shutdown.installSignalHandlers(exitWithParent);
             if (WindowsProcess.IS_WINDOWS) {
                 WindowsProcess.lowerPriority();
+                WindowsProcess.disableCrashDialog();
             }
             note(startMessage(joinToken, membership));
             Logging.addLogFile(data.createFolder("logs"), "worker");
@@ -281,6 +285,7 @@ public final class WorkerCommand extends Subcommand {
                                     () -> launch.currentAddresses().listen(),
                                     console,
                                     time));
+            WatchdogLink.report(Event.STARTED, folder.path().toAbsolutePath().toString());
             Controls controls = folder.update(limits::applyWithSettingsTo);
             describeLimits(controls).ifPresent(this::note);
             Supervisor supervisor =
@@ -404,7 +409,8 @@ public final class WorkerCommand extends Subcommand {
      * from this machine's coordinator.
      */
     private @Nullable JoinToken joinToken(NodeMembership membership) {
-        JoinToken given = token.token();
+        // At a restart the token is spent, and its file may be gone.
+        JoinToken given = WatchdogLink.isRestart() ? null : token.token();
         if (given != null) {
             return withNearestAddresses(given);
         }

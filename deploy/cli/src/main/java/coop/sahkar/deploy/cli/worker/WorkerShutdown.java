@@ -1,6 +1,9 @@
 package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.base.HumanFormat;
+import coop.sahkar.base.process.WatchdogLink;
+import coop.sahkar.base.process.WatchdogLink.Event;
+import coop.sahkar.base.process.WatchdogLink.Signal;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.donor.DrainProgressFile;
 import coop.sahkar.model.store.piece.ShardKey;
@@ -14,6 +17,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -60,6 +64,9 @@ final class WorkerShutdown implements AutoCloseable {
     private volatile boolean interactive;
     private volatile @Nullable WorkerNode draining;
 
+    /** The signals received directly, minus those that the watchdog has forwarded. */
+    private final AtomicInteger signalBalance = new AtomicInteger();
+
     /** Accessed only by the draining thread. */
     private boolean explained;
 
@@ -94,14 +101,37 @@ final class WorkerShutdown implements AutoCloseable {
      * @param parentHandlesInterrupt whether a parent process handles Ctrl-C
      */
     void installSignalHandlers(boolean parentHandlesInterrupt) {
-        previousHandlers.put("TERM", Signals.register("TERM", this::onSignal));
+        WatchdogLink.onSignal(signal -> receive(signal, true));
+        register(Signal.TERM);
         if (!parentHandlesInterrupt) {
-            previousHandlers.put("INT", Signals.register("INT", this::onInterrupt));
+            register(Signal.INT);
         }
         if (WindowsProcess.IS_WINDOWS) {
             WindowsProcess.onClose(this::onWindowClosed);
         } else {
-            previousHandlers.put("HUP", Signals.register("HUP", this::request));
+            register(Signal.HUP);
+        }
+    }
+
+    private void register(Signal signal) {
+        previousHandlers.put(
+                signal.name(), Signals.register(signal.name(), () -> receive(signal, false)));
+    }
+
+    /**
+     * A signal to the process group arrives twice, directly and from the watchdog, and counts once.
+     */
+    void receive(Signal signal, boolean forwarded) {
+        if (signal == Signal.HUP) {
+            request();
+        } else if (forwarded
+                ? signalBalance.decrementAndGet() < 0
+                : signalBalance.incrementAndGet() > 0) {
+            if (signal == Signal.INT) {
+                onInterrupt();
+            } else {
+                onSignal();
+            }
         }
     }
 
@@ -133,8 +163,8 @@ final class WorkerShutdown implements AutoCloseable {
 
     /** Starts to drain, unless that is under way: a closing terminal may send its signal twice. */
     void request() {
-        if (!isRequested()) {
-            onSignal();
+        if (requested.compareAndSet(false, true)) {
+            leave(true);
         }
     }
 
@@ -160,8 +190,12 @@ final class WorkerShutdown implements AutoCloseable {
 
     /** Handles a signal. May block, because each signal has its own thread. */
     void onSignal() {
-        boolean first = requested.compareAndSet(false, true);
+        leave(requested.compareAndSet(false, true));
+    }
+
+    private void leave(boolean first) {
         if (first) {
+            WatchdogLink.report(Event.STOPPING, "");
             Thread.ofPlatform().daemon().name("sahkar-departure").start(this::drain);
         } else {
             output.accept("Leaving immediately");

@@ -15,6 +15,7 @@ import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.install.BackendOffer;
+import coop.sahkar.deploy.cli.restart.WorkerWatchdog;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -32,6 +33,7 @@ import coop.sahkar.proto.tls.IdentityException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
@@ -170,7 +172,7 @@ public final class HomeCommand extends Subcommand {
         try (ResourceScope lifetime = new ResourceScope()) {
             // The coordinator stops first, so that the worker does not wait for others to take
             // over.
-            HomeWorker worker = lifetime.add(new HomeWorker(commonOptions(), this::print));
+            WorkerWatchdog worker = lifetime.add(newWorker());
             HomePool pool =
                     lifetime.add(
                             new HomePool(
@@ -191,16 +193,17 @@ public final class HomeCommand extends Subcommand {
                 settings.asClosed(true).write(folder);
             }
             pool.printBanner(secrets, invite || !secrets.isEmpty(), !pending.isDue());
+            pool.supervise();
+            if (settings.lends()) {
+                Thread.ofPlatform().daemon().name("sahkar-worker").start(() -> lend(worker));
+            }
             long workerDeadline =
                     Time.system().monotonicMillis()
                             + (settings.lends() ? MAX_WORKER_WAIT_MILLIS : 0);
             while (!ResourceScope.isJvmShuttingDown()) {
                 long now = Time.system().monotonicMillis();
-                if (pool.tick(now)) {
+                if (pool.tick()) {
                     pending.retry();
-                }
-                if (settings.lends()) {
-                    worker.tick(now);
                 }
                 if (pending.isDue() && (now >= workerDeadline || founder.hasWorker())) {
                     pending.start();
@@ -213,6 +216,20 @@ public final class HomeCommand extends Subcommand {
             }
         }
         return ExitCode.OK;
+    }
+
+    private WorkerWatchdog newWorker() {
+        List<String> arguments = new ArrayList<>(List.of("worker", "--exit-with-parent"));
+        arguments.addAll(commonOptions());
+        return new WorkerWatchdog(arguments, false, this::print);
+    }
+
+    private void lend(WorkerWatchdog worker) {
+        int _ = worker.supervise();
+        if (!ResourceScope.isJvmShuttingDown()) {
+            print(
+                    "This PC's worker has stopped, and the pool runs without it; 'sahkar worker' lends the PC again.");
+        }
     }
 
     private void print(String text) {

@@ -1,15 +1,15 @@
 package coop.sahkar.deploy.server.home;
 
-import coop.sahkar.base.Backoff;
-import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
+import coop.sahkar.deploy.cli.restart.RestartLoop;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.server.coordinator.Banner;
 import coop.sahkar.deploy.server.coordinator.HomeSettings;
 import coop.sahkar.deploy.server.coordinator.TunnelMode;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;
@@ -18,15 +18,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Runs a home pool's coordinator, and restarts it if it ends. */
 final class HomePool implements AutoCloseable {
-    private static final Backoff RESTART_DELAY = new Backoff(1_000, 60_000);
-
-    /** An end after this long starts the backoff anew. */
-    private static final long STABLE_MILLIS = 600_000;
+    private static final long MAX_RESTART_DELAY_MILLIS = 60_000;
 
     private final HomeSettings settings;
     private final Founder founder;
@@ -34,14 +32,10 @@ final class HomePool implements AutoCloseable {
     private final Consumer<String> output;
 
     private final Path folder;
-    private PublicAddress lanAddress;
+    private final RestartLoop loop;
+    private final AtomicBoolean restarted = new AtomicBoolean();
+    private volatile PublicAddress lanAddress;
     private volatile @Nullable ChildCommand coordinator;
-    private volatile boolean closed;
-
-    /** When the coordinator started, or when the next one is due. */
-    private long startMillis;
-
-    private int failures;
 
     /**
      * Creates the pool without starting it.
@@ -60,6 +54,12 @@ final class HomePool implements AutoCloseable {
         this.founder = founder;
         this.commonOptions = commonOptions;
         this.output = output;
+        this.loop =
+                new RestartLoop(
+                        "The coordinator",
+                        MAX_RESTART_DELAY_MILLIS,
+                        Time.system()::monotonicMillis,
+                        output);
     }
 
     /** Starts the coordinator for this machine only. */
@@ -170,10 +170,8 @@ final class HomePool implements AutoCloseable {
         return Endpoint.isLoopbackLiteral(address.endpoint());
     }
 
-    /**
-     * Reports a change of address, and restarts the coordinator. Returns true if it has done that.
-     */
-    boolean tick(long nowMillis) throws IOException, InterruptedException {
+    /** Reports a change of address. Returns true once after the coordinator has restarted. */
+    boolean tick() {
         PublicAddress current =
                 settings.publicAddress() == null
                         ? SavedPublicAddress.read(folder).orElse(lanAddress)
@@ -187,26 +185,30 @@ final class HomePool implements AutoCloseable {
                 printBanner(List.of(), false, true);
             }
         }
-        ChildCommand running = coordinator;
-        if (running != null && !running.isAlive() && !closed) {
-            coordinator = null;
-            failures = nowMillis - startMillis >= STABLE_MILLIS ? 1 : failures + 1;
-            startMillis = nowMillis + RESTART_DELAY.millis(failures);
-            output.accept(
-                    "The coordinator ended with exit code %d, and restarts in %s."
-                            .formatted(
-                                    running.awaitExit(),
-                                    HumanFormat.duration(startMillis - nowMillis)));
-        } else if (running == null && nowMillis >= startMillis && !closed) {
+        return restarted.getAndSet(false);
+    }
+
+    /** From now on, restarts the coordinator whenever it ends. */
+    void supervise() {
+        Thread.ofPlatform()
+                .daemon()
+                .name("sahkar-coordinator")
+                .start(() -> loop.run(this::runCoordinator));
+    }
+
+    private RestartLoop.Exit runCoordinator() throws IOException, InterruptedException {
+        if (coordinator == null) {
             try {
                 start();
                 output.accept("The coordinator runs again.");
-                return true;
+                restarted.set(true);
             } catch (CommandFailure failure) {
                 output.accept(String.valueOf(failure.getMessage()));
             }
         }
-        return false;
+        int exitCode = Objects.requireNonNull(coordinator).awaitExit();
+        coordinator = null;
+        return new RestartLoop.Exit(exitCode, true);
     }
 
     private void stopCoordinator() {
@@ -218,7 +220,7 @@ final class HomePool implements AutoCloseable {
 
     @Override
     public void close() {
-        closed = true;
+        loop.stop();
         stopCoordinator();
     }
 }
