@@ -227,12 +227,17 @@ class WindowsIT {
         return copy;
     }
 
-    private void install(PublicPool pool) throws IOException {
-        String curl = Windows10Curl.class.getName().replace('.', '/') + ".class";
-        Path target = wine.resolve("files/classes").resolve(curl);
+    private void copyToWindows(Class<?> program) throws IOException {
+        String file = program.getName().replace('.', '/') + ".class";
+        Path target = wine.resolve("files/classes").resolve(file);
         Files.createDirectories(target.getParent());
         Files.copy(
-                Path.of("target/test-classes", curl), target, StandardCopyOption.REPLACE_EXISTING);
+                Path.of("target/test-classes", file), target, StandardCopyOption.REPLACE_EXISTING);
+    }
+
+    private void install(PublicPool pool) throws IOException {
+        copyToWindows(Windows10Curl.class);
+        copyToWindows(WindowsAbort.class);
         pc.run(wine.resolve("windows"), "--reset");
         cmd("reg add HKCU\\Environment /v Path /t REG_EXPAND_SZ /d %%USERPROFILE%%\\tools /f");
 
@@ -287,15 +292,14 @@ class WindowsIT {
         assertThat(cmd("sahkar drain")).contains("The worker has left");
     }
 
-    /** Wine turns SIGABRT into an unhandled exception. The model needs both workers. */
+    /** The model needs both workers. */
     private void abortAndServeAgain() throws IOException {
         Path pidFile = profile().resolve(".local/share/sahkar/worker/worker.pid");
         String pid = Files.readString(pidFile);
         long startNanos = System.nanoTime();
-        pc.run(
-                "sh",
-                "-c",
-                "kill -ABRT $(pgrep --ns $$ --nslist net -f 'java[.]exe.*cli[.]Sahkar worker')");
+        cmd(
+                "java\\bin\\java -cp classes %s %s"
+                        .formatted(WindowsAbort.class.getName(), pid.strip()));
         await("the end of the worker").until(() -> !Files.readString(pidFile).equals(pid));
         await("a completion")
                 .until(() -> {
