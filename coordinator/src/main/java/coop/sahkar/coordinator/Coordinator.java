@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
 import coop.sahkar.coordinator.cluster.SegmentLoop;
 import coop.sahkar.coordinator.cluster.SegmentPeers;
 import coop.sahkar.coordinator.control.CoordinatorFeatures;
+import coop.sahkar.coordinator.control.CoordinatorPeers;
 import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.LimitsManager;
@@ -137,6 +138,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final CoordinatorFeatures features = new CoordinatorFeatures();
     private final CaKeyReplicator caKey;
     private final LimitsManager limits;
+    private final CoordinatorPeers peers;
     private final AccessControl accessControl;
     private final LedgerComponents ledger;
     private final PoolEventLoop events;
@@ -209,6 +211,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.ticketKeyId = signer.publicKey().keyId();
         this.clusterMonitor = new ClusterMonitor(id, log, transport(), this::saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
+        this.peers = new CoordinatorPeers(id, log, identity, limits.passes(), statusView, time);
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random, unixMillis, time);
         this.events = new PoolEventLoop(log, ledger.dashboard(), liveness, repairLog, time);
@@ -405,6 +408,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         placement.start();
         demand.start();
         limits.start();
+        peers.start();
         ledger.loop().start();
         events.start();
         clusterMonitor.start();
@@ -601,6 +605,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     public Optional<IndexReplicas> indexReplicas() {
         return Optional.of(
                 new IndexReplicas(directory.prefixIndex(), gateways::peers, limits.passes()));
+    }
+
+    @Override
+    public Optional<CoordinatorPeers> peers() {
+        return Optional.of(peers);
     }
 
     @Override
@@ -853,6 +862,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         placement.close();
         identity.close();
         limits.close();
+        peers.close();
         ledger.loop().close();
         log.close();
         directory.close();

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.control.CoordinatorPasses;
+import coop.sahkar.coordinator.control.CoordinatorPeers;
 import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.routing.ModelDemand;
@@ -182,6 +183,11 @@ public interface GatewayPool {
 
     /** The addresses of the pool's coordinators, as {@code host:port}. */
     List<String> coordinators();
+
+    /** The coordinators to which requests can be forwarded; empty if this pool has no Raft log. */
+    default Optional<CoordinatorPeers> peers() {
+        return Optional.empty();
+    }
 
     /**
      * True if this coordinator has just started and the model's workers, which are probably still

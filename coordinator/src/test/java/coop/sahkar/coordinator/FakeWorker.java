@@ -139,7 +139,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     }
 
     /** Reports the current assignment as serving. */
-    void serve() {
+    public void serve() {
         serve(assignment());
     }
 

@@ -38,6 +38,10 @@ public final class ApiKeyAuthenticator {
                     "This pool serves callers with an API key only; send one as 'Authorization: Bearer %s...'."
                             .formatted(ApiKeyFormat.PREFIX));
 
+    /** The result for a key that the local state does not have. */
+    public static final Result KEY_UNKNOWN =
+            refused("No such API key is known here; check it, or ask for a new one.");
+
     private static final int RETRY_AFTER_MILLIS = 5_000;
 
     private final ReplicatedLog log;
@@ -114,7 +118,7 @@ public final class ApiKeyAuthenticator {
         AccountRegistry accounts = log.state().accounts();
         ApiKey stored = accounts.keys().get(hash);
         if (stored == null || !ApiKeyFormat.hashesEqual(hash, stored.hash())) {
-            return refused("No such API key is known here; check it, or ask for a new one.");
+            return KEY_UNKNOWN;
         }
         Account account = accounts.accounts().get(stored.accountId());
         if (!stored.isActive() || account == null) {

@@ -108,7 +108,7 @@ public record Caller(
         return new Caller(address, address, false, Role.SERVICE, tier);
     }
 
-    static Caller host() {
+    public static Caller host() {
         return new Caller(
                 HOST_OPERATOR,
                 HOST_OPERATOR,

@@ -7,11 +7,15 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Optional;
 
-/** The address of a request's caller, also through a TCP tunnel. */
+/** The address of a request's caller, also through a TCP tunnel or another coordinator. */
 public final class ClientAddresses {
     /** Set on each connection from a tunnel: its caller, who is never on this machine. */
     public static final AttributeKey<InetSocketAddress> TUNNEL_SOURCE =
             AttributeKey.valueOf(ClientAddresses.class, "TUNNEL_SOURCE");
+
+    /** Set on a request that another coordinator forwarded: the address of its caller there. */
+    public static final AttributeKey<InetAddress> FORWARDED =
+            AttributeKey.valueOf(ClientAddresses.class, "FORWARDED");
 
     private ClientAddresses() {}
 
@@ -25,8 +29,8 @@ public final class ClientAddresses {
 
     /** A tunnel passes a caller's own {@code X-Forwarded-For} on, so that does not count there. */
     public static InetAddress of(ServiceRequestContext context) {
-        return tunnelSource(context)
-                .map(InetSocketAddress::getAddress)
+        return Optional.ofNullable(context.attr(FORWARDED))
+                .or(() -> tunnelSource(context).map(InetSocketAddress::getAddress))
                 .orElseGet(context::clientAddress);
     }
 }

@@ -39,6 +39,7 @@ import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
+import coop.sahkar.proto.v1.PeerDescription;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.RecordStatus;
@@ -86,6 +87,7 @@ public final class PoolStatusView {
     private final ToLongFunction<String> relayedBytes;
     private volatile IntSupplier running = () -> 0;
     private volatile IntSupplier waiting = () -> 0;
+    private volatile Supplier<List<PeerDescription>> peers = List::of;
 
     /** Null unless this is a home pool. */
     private volatile @Nullable String homeWorker;
@@ -158,7 +160,7 @@ public final class PoolStatusView {
                         .setRunning(running.getAsInt())
                         .setWaiting(waiting.getAsInt())
                         .setRepairs(RepairsAdapter.toWire(repairs.view()))
-                        .setAudits(auditsStatus())
+                        .setAudits(leadersAudits())
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
         status.setRecord(recordStatus(state));
@@ -237,6 +239,26 @@ public final class PoolStatusView {
                 .setEstimated(restore.estimated())
                 .setRestoredAtMillis(restore.restoredAtMillis())
                 .build();
+    }
+
+    void setPeers(Supplier<List<PeerDescription>> source) {
+        peers = source;
+    }
+
+    /** Returns the figures that only this coordinator has. */
+    PeerDescription.Builder counters() {
+        return PeerDescription.newBuilder()
+                .setRunning(running.getAsInt())
+                .setWaiting(waiting.getAsInt())
+                .setAudits(auditsStatus());
+    }
+
+    private AuditsStatus leadersAudits() {
+        return peers.get().stream()
+                .filter(peer -> peer.getCoordinatorId().equals(log.leaderId()))
+                .map(PeerDescription::getAudits)
+                .findFirst()
+                .orElseGet(this::auditsStatus);
     }
 
     private AuditsStatus auditsStatus() {

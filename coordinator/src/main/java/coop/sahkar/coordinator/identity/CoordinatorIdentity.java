@@ -120,7 +120,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
     }
 
     /** Returns the certificate authority (CA); empty if this coordinator lacks its key. */
-    Optional<CertificateAuthority> authority() {
+    public Optional<CertificateAuthority> authority() {
         return Optional.ofNullable(authority);
     }
 

@@ -172,6 +172,13 @@ final class PoolStateMachine extends BaseStateMachine {
         }
     }
 
+    /** Ratis applies its own entries here. */
+    @Override
+    public void notifyTermIndexUpdated(long term, long index) {
+        super.notifyTermIndexUpdated(term, index);
+        signalProgress();
+    }
+
     private void signalProgress() {
         synchronized (progress) {
             progress.notifyAll();

@@ -507,6 +507,20 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         return machine.removed().copy();
     }
 
+    /** Returns the index of the last entry that is applied locally. */
+    public long appliedIndex() {
+        return machine.getLastAppliedTermIndex().getIndex();
+    }
+
+    /** Waits until an entry is applied locally, or throws {@link LogUnavailableException}. */
+    public void awaitApplied(long index, long timeoutMillis) {
+
+        machine.awaitApplied(
+                index,
+                realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis),
+                realTime);
+    }
+
     @Override
     public boolean isLeader() {
         return info().map(i -> i.isLeader() && i.isLeaderReady()).orElse(false);

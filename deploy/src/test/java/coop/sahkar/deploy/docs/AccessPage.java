@@ -10,8 +10,8 @@ import java.util.stream.Stream;
 final class AccessPage {
     private static final String HEADER =
             """
-            | operation | HTTP | gRPC | who may call it | a visitor sees | reason | level |
-            |---|---|---|---|---|---|---|
+            | operation | HTTP | gRPC | who may call it | a visitor sees | reason | level | runs on |
+            |---|---|---|---|---|---|---|---|
             """;
 
     private AccessPage() {}
@@ -41,7 +41,8 @@ final class AccessPage {
                         operation.reason().description(),
                         operation.featureLevel() == FeatureLevel.NONE
                                 ? ""
-                                : String.valueOf(operation.featureLevel()))
+                                : String.valueOf(operation.featureLevel()),
+                        operation.location().description())
                 .collect(Collectors.joining(" | ", "| ", " |\n"));
     }
 

@@ -42,6 +42,8 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Sunset;
 import coop.sahkar.coordinator.gateway.download.InstallerRoutes;
+import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
+import coop.sahkar.coordinator.gateway.forward.Forwarder;
 import coop.sahkar.coordinator.gateway.generation.AuditClient;
 import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
@@ -147,8 +149,7 @@ public final class Gateway implements AutoCloseable {
         return startServer(pool, options, OperatorTools.NONE);
     }
 
-    private static Gateway startServer(
-            GatewayPool pool, GatewayOptions options, OperatorTools tools) {
+    static Gateway startServer(GatewayPool pool, GatewayOptions options, OperatorTools tools) {
         GenerationRunner runner =
                 new GenerationRunner(
                         pool,
@@ -273,24 +274,26 @@ public final class Gateway implements AutoCloseable {
         CompletionDispatcher dispatcher =
                 new CompletionDispatcher(
                         runner, rateLimiter, images, metrics, options.exposeRoutes(), visibility);
+        Forwarder forwarder = new Forwarder(pool);
+        mountCompletions(builder, dispatcher, forwarder);
         mountApi(builder, pool, dispatcher, metrics, visibility);
         mount(builder, "/health/certificate", (_, _) -> certificates.status().toResponse());
         InternetContact contact = new InternetContact(pool.time(), options.tunnel() != null);
         mount(builder, "/health/reachability", (_, _) -> contact.describe());
-        builder.decorator(contact::serve);
+        builder.decorator(ForwardedCallers.unlessForwarded(contact::serve));
         mountPool(builder, new PoolRoutes(poolMonitor));
-        mountAdmin(builder, pool, options, tools, visibility);
+        mountAdmin(builder, pool, options, tools, visibility, forwarder);
         mountGrpc(
                 builder,
                 pool,
                 new GrpcAccessInterceptor(requesters, metrics::recordRefusedPeer),
-                Iterables.concat(certificates.services(), runner.services()),
+                Iterables.concat(certificates.services(), runner.services(), forwarder.services()),
                 new GenerationService(runner, metrics, rateLimiter, images, dispatcher));
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
-        builder.decorator(new HttpAccessInterceptor(requesters));
+        builder.decorator(new HttpAccessInterceptor(requesters, forwarder));
         ForwardedRequests.configure(builder, options.trustedProxies());
-        builder.decorator(metrics::serveAndMeasure);
+        builder.decorator(ForwardedCallers.unlessForwarded(metrics::serveAndMeasure));
         builder.decorator(RequestIds::new);
         builder.decorator(openRequests::serveAndCount);
         if (!options.corsOrigins().isEmpty()) {
@@ -353,7 +356,7 @@ public final class Gateway implements AutoCloseable {
             VisibilityPolicy visibility) {
         PoolPages pages = new PoolPages(pool, inference.runner().models(), visibility);
         TokenizerClient heads = new TokenizerClient(inference.runner());
-        mountCompletions(builder, inference, heads);
+
         mount(
                 builder,
                 "/v1/embeddings",
@@ -396,10 +399,12 @@ public final class Gateway implements AutoCloseable {
 
     /** Mounts the chat and text completion endpoints and their token counting. */
     private static void mountCompletions(
-            ServerBuilder builder, CompletionDispatcher inference, TokenizerClient heads) {
+            ServerBuilder builder, CompletionDispatcher inference, Forwarder forwarder) {
+        TokenizerClient heads = new TokenizerClient(inference.runner());
         ResumableStreamRegistry resumableStreams =
-                new ResumableStreamRegistry(inference.runner().timer());
-        CompletionService chats = new CompletionService(inference, resumableStreams, true);
+                new ResumableStreamRegistry(inference.runner().timer(), forwarder.idPrefix());
+        CompletionService chats =
+                new CompletionService(inference, resumableStreams, forwarder, true);
         mount(builder, "/v1/chat/completions", chats);
         mount(
                 builder,
@@ -408,14 +413,18 @@ public final class Gateway implements AutoCloseable {
         mount(
                 builder,
                 "/v1/completions",
-                new CompletionService(inference, resumableStreams, false));
-        ResponsesService responses = new ResponsesService(inference);
+                new CompletionService(inference, resumableStreams, forwarder, false));
+        ResponsesService responses = new ResponsesService(inference, forwarder);
         mount(builder, "/v1/responses", responses);
         mount(
                 builder,
                 "/v1/responses/input_tokens",
-                new TokenCountService(
-                        inference, heads, responses::requestToCount, "response.input_tokens"));
+                responses.atOwner(
+                        new TokenCountService(
+                                inference,
+                                heads,
+                                responses::requestToCount,
+                                "response.input_tokens")));
         mount(builder, "/v1/responses/{id}", responses::serveStored);
         AnthropicService messages = new AnthropicService(inference);
         mount(builder, "/v1/messages", messages);
@@ -431,7 +440,8 @@ public final class Gateway implements AutoCloseable {
             GatewayPool pool,
             GatewayOptions options,
             OperatorTools tools,
-            VisibilityPolicy visibility) {
+            VisibilityPolicy visibility,
+            Forwarder forwarder) {
         AccountService accounts = pool.accessControl().accounts();
         new AssemblyRoutes(
                         accounts,
@@ -445,12 +455,13 @@ public final class Gateway implements AutoCloseable {
         new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
         new InvitationRoutes(pool, options).services().forEach(builder::service);
         new AccountRoutes(pool).services().forEach(builder::service);
-        MachineRoutes machine = new MachineRoutes(pool, tools);
+        MachineRoutes machine = new MachineRoutes(pool, tools, forwarder);
         machine.services().forEach(builder::service);
         builder.serverListener(
                 ServerListener.builder()
                         .whenStarted(_ -> machine.start())
                         .whenStopping(_ -> machine.close())
+                        .whenStopped(_ -> forwarder.close())
                         .build());
         builder.service(RecordRoute.PATH, new RecordRoute(pool).service());
         builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());

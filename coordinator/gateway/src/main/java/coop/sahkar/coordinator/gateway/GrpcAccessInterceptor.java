@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.gateway.access.Operation;
 import coop.sahkar.coordinator.gateway.access.ReasonRule;
 import coop.sahkar.coordinator.gateway.access.Requester;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.proto.Problem;
@@ -68,7 +69,7 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
         ServiceRequestContext context = ServiceRequestContext.current();
         PeerRule nodes = operation.permission().nodes();
         if (nodes != null) {
-            NodeName peer = NodeTls.peer(context.sslSession()).orElse(null);
+            NodeName peer = ForwardedCallers.certificate(context).orElse(null);
             Status refusal = checkNode(context, peer, nodes);
             if (refusal == null) {
                 refusal = operation.checkFeatureLevel(accounts).map(this::status).orElse(null);

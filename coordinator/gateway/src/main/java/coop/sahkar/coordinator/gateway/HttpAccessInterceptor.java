@@ -13,11 +13,13 @@ import com.linecorp.armeria.server.grpc.GrpcService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.access.AccessTable;
 import coop.sahkar.coordinator.gateway.access.Denial;
+import coop.sahkar.coordinator.gateway.access.Location;
 import coop.sahkar.coordinator.gateway.access.Operation;
 import coop.sahkar.coordinator.gateway.access.Permission;
 import coop.sahkar.coordinator.gateway.access.ReasonRule;
 import coop.sahkar.coordinator.gateway.access.Requester;
 import coop.sahkar.coordinator.gateway.admin.BrowserPages;
+import coop.sahkar.coordinator.gateway.forward.Forwarder;
 import coop.sahkar.coordinator.gateway.http.ApiDialect;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.Callers;
@@ -34,9 +36,11 @@ import java.util.stream.Stream;
 /**
  * Enforces the {@link AccessTable} on HTTP requests, before their bodies are read. It looks up the
  * pattern of the route that matched, so no spelling of a path can select another row than its
- * handler's. A request without a row reaches no handler.
+ * handler's. A request without a row reaches no handler. Requests of both transports then go to the
+ * {@link Forwarder}.
  */
-record HttpAccessInterceptor(Requesters requesters) implements DecoratingHttpServiceFunction {
+record HttpAccessInterceptor(Requesters requesters, Forwarder forwarder)
+        implements DecoratingHttpServiceFunction {
     /** The pattern of the route that takes all unknown paths. */
     private static final String CATCH_ALL = "/*";
 
@@ -79,17 +83,32 @@ record HttpAccessInterceptor(Requesters requesters) implements DecoratingHttpSer
     public HttpResponse serve(
             HttpService delegate, ServiceRequestContext context, HttpRequest request)
             throws Exception {
+        String pattern = context.config().route().patternString();
+        Operation operation = AccessTable.find(pattern, request.method()).orElse(null);
+        if (operation == null) {
+            return refuseUndeclared(
+                    context, requesters.identifyHttp(context), AccessTable.forPath(pattern));
+        }
+        HttpService next = (_, _) -> serve(operation, delegate, context, request);
+        return operation.permission().checksKey() && requesters.hasUnknownKey(context)
+                ? forwarder.serveAfterCatchUp(next, context, request)
+                : next.serve(context, request);
+    }
+
+    private HttpResponse serve(
+            Operation operation,
+            HttpService delegate,
+            ServiceRequestContext context,
+            HttpRequest request)
+            throws Exception {
         if (isGrpc(context.config())) {
-            return delegate.serve(context, request); // GrpcAccessInterceptor follows
+            // GrpcAccessInterceptor follows, on the coordinator that runs the call.
+            if (operation.location() != Location.LOCAL) {
+                var _ = requesters.identifyGrpc(context);
+            }
+            return forwarder.serve(operation.location(), delegate, context, request);
         }
         Requester requester = requesters.identifyHttp(context);
-        Map<HttpMethod, Operation> rows =
-                AccessTable.forPath(context.config().route().patternString());
-        Operation operation =
-                rows.get(request.method() == HttpMethod.HEAD ? HttpMethod.GET : request.method());
-        if (operation == null) {
-            return refuseUndeclared(context, requester, rows);
-        }
         Optional<Denial> denial =
                 operation.check(requester, requesters.pool().accessControl().accounts());
         if (denial.isPresent()) {
@@ -98,7 +117,7 @@ record HttpAccessInterceptor(Requesters requesters) implements DecoratingHttpSer
         if (operation.reason() != ReasonRule.NONE) {
             Callers.setReason(context, context.queryParams().get("reason", ""));
         }
-        return delegate.serve(context, request);
+        return forwarder.serve(operation.location(), delegate, context, request);
     }
 
     private static HttpResponse response(ApiDialect dialect, Denial denial) {

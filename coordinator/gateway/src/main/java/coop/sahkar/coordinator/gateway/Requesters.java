@@ -1,19 +1,23 @@
 package coop.sahkar.coordinator.gateway;
 
+import com.google.common.base.Enums;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator.Result;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.access.Requester;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
+import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
-import coop.sahkar.proto.tls.NodeTls;
+import coop.sahkar.proto.v1.ForwardedCaller;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
+import java.util.Optional;
 
 /**
  * Identifies the sender of a request for the interceptors, and stores its caller and visibility in
@@ -36,8 +40,48 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
         return identify(context, true);
     }
 
+    /** Whether a request has an API key that this coordinator does not know, or not yet. */
+    boolean hasUnknownKey(ServiceRequestContext context) {
+        return Callers.authenticate(pool.accessControl().authenticator(), context)
+                .equals(ApiKeyAuthenticator.KEY_UNKNOWN);
+    }
+
+    private Result authenticate(ServiceRequestContext context, boolean hadHostKey) {
+        ApiKeyAuthenticator authenticator = pool.accessControl().authenticator();
+        Result result =
+                hadHostKey
+                        ? new Result.Accepted(Caller.host())
+                        : Callers.authenticate(authenticator, context);
+        Callers.store(context, authenticator, result);
+        return result;
+    }
+
+    /**
+     * Checks the API key and the certificate again, and takes the rest from the first coordinator.
+     */
+    private Requester identifyForwarded(ServiceRequestContext context, ForwardedCaller caller) {
+        Result authentication = authenticate(context, caller.getHostKey());
+        if (caller.getLocal()) {
+            Callers.markAsLocal(context);
+        }
+        PageVisibility visibility =
+                Enums.getIfPresent(PageVisibility.class, caller.getVisibility())
+                        .or(PageVisibility.NOTHING);
+        Callers.setVisibility(context, visibility);
+        return new Requester(
+                authentication,
+                visibility,
+                hasCertificate(context),
+                false,
+                options.publicAddress() != null);
+    }
+
     private Requester identify(ServiceRequestContext context, boolean nodesSeeNames) {
-        Result authentication = Callers.authenticate(pool.accessControl().authenticator(), context);
+        Optional<ForwardedCaller> forwarded = ForwardedCallers.of(context);
+        if (forwarded.isPresent()) {
+            return identifyForwarded(context, forwarded.get());
+        }
+        Result authentication = authenticate(context, false);
         if (options.publicAddress() == null
                 && ClientAddresses.tunnelSource(context).isEmpty()
                 && LocalRequests.isLocal(
@@ -70,7 +114,7 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
     }
 
     private boolean hasCertificate(ServiceRequestContext context) {
-        return NodeTls.peer(context.sslSession())
+        return ForwardedCallers.certificate(context)
                 .flatMap(peer ->
                         pool.transport().tls().filter(tls -> !tls.revocations().revoked(peer)))
                 .isPresent();

@@ -63,7 +63,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Order(1)
 @SystemStage
 class AccessTableTest {
-    private static final List<Endpoint> ENDPOINTS =
+    static final List<Endpoint> ENDPOINTS =
             AccessTable.operations().stream().flatMap(Endpoint::of).toList();
 
     private static final Set<Sender> VALID_KEYS = EnumSet.range(Sender.SERVICE, Sender.HOST_KEY);
@@ -73,7 +73,7 @@ class AccessTableTest {
     /** Errors of services that check the arguments after the interceptor has let a call pass. */
     private static final Pattern SERVICE_REFUSAL =
             Pattern.compile(
-                    "Only coordinators of this pool share|a worker can remove only itself|cannot add machines|The relay serves");
+                    "Only coordinators of this pool (share|forward)|a worker can remove only itself|cannot add machines|The relay serves");
 
     private static final Pattern BASE64 = Pattern.compile("[\\w+/-]{40,}");
 
@@ -82,7 +82,7 @@ class AccessTableTest {
     private final Set<String> failures = new TreeSet<>();
 
     /** One HTTP route or gRPC method of a row. */
-    private record Endpoint(
+    record Endpoint(
             Operation row,
             Operation.@Nullable Route route,
             @Nullable MethodDescriptor<?, ?> method) {
@@ -364,7 +364,7 @@ class AccessTableTest {
      * Sends requests that change nothing of importance. Inference requests are valid only with
      * {@code generates}, since signing their tickets would take most of the test's time.
      */
-    private static List<Reply> call(
+    static List<Reply> call(
             OperationClient client, Endpoint endpoint, String keyId, boolean generates) {
         MethodDescriptor<?, ?> method = endpoint.method();
         if (method != null) {

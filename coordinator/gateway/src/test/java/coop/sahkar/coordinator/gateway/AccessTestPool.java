@@ -2,16 +2,22 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.datafolder.HostKey;
+import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.FakeWorker;
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.control.CoordinatorPeers;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.TrustedProxies;
+import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.tls.Credentials;
@@ -26,6 +32,7 @@ import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
+import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.proto.v1.ReachGrpc;
@@ -42,9 +49,11 @@ import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
+import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -55,10 +64,12 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.SynchronousQueue;
+import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
 /**
- * A real coordinator with a model on two fake workers, an account of each role, and open proposals.
+ * Real coordinators with a model on two fake workers, an account of each role, and open proposals.
  * Every name and address that visitors must not see is in {@link #hidden}.
  */
 final class AccessTestPool implements AutoCloseable {
@@ -74,6 +85,9 @@ final class AccessTestPool implements AutoCloseable {
      * need.
      */
     private static final long WORKER_MEMORY_BYTES = 64_000_000;
+
+    /** With the usual factor of tests, an election would take a minute. */
+    private static final int CLUSTER_TIMEOUT_FACTOR = 15;
 
     /** Lost workers are not waited for. */
     private static final GatewayTimeouts TIMEOUTS =
@@ -103,35 +117,56 @@ final class AccessTestPool implements AutoCloseable {
         REVOKED_NODE
     }
 
+    /** A coordinator and its gateway. */
+    record Node(Coordinator coordinator, Gateway gateway, Path data) {}
+
+    /** The running coordinators, the founder first. */
+    final List<Node> nodes = new CopyOnWriteArrayList<>();
+
     final List<String> hidden = new CopyOnWriteArrayList<>(WORKERS);
     final List<FakeWorker> workers = new ArrayList<>();
     volatile HeadBehaviour heads = HeadBehaviour.SERVES;
 
-    private final ManualTime time =
-            new ManualTime(Instant.now(), TestDefaults.TIMEOUT_FACTOR).resume();
-    private final List<AutoCloseable> resources = new ArrayList<>(List.of(time));
+    private final ManualTime time;
+    private final List<AutoCloseable> resources = new ArrayList<>();
     private final Map<Sender, String> keys = new HashMap<>();
     private final Map<Sender, Transport> transports = new HashMap<>();
     private final Map<Sender, OperationClient> clients = new HashMap<>();
     private final List<RouteStageMessage> route = new CopyOnWriteArrayList<>();
+    private final @Nullable PublicAddress publicAddress;
     private final Path directory;
     private final Coordinator coordinator;
     private final Gateway gateway;
     private final Transport user;
 
     AccessTestPool(Path directory, boolean tls) throws Exception {
+        this(directory, tls, 1);
+    }
+
+    AccessTestPool(Path directory, boolean tls, int coordinators) throws Exception {
         this.directory = directory;
+        publicAddress = tls && coordinators > 1 ? new PublicAddress("localhost", 443) : null;
+        time =
+                closeLater(
+                        new ManualTime(
+                                        Instant.now(),
+                                        coordinators > 1
+                                                ? CLUSTER_TIMEOUT_FACTOR
+                                                : TestDefaults.TIMEOUT_FACTOR)
+                                .resume());
         Path data = directory.resolve("c1");
         if (tls) {
             NodeFolder folder =
                     CaBootstrap.create(
                             data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
+            if (coordinators > 1) {
+                Files.delete(data.resolve("tls/share-authority")); // as in a pool of 0.3.0
+            }
             transports.put(Sender.COORDINATOR_NODE, transport(folder.credentials().orElseThrow()));
         }
         user = tls ? Transport.trusting(data.resolve("tls/ca.pem")) : Transport.OPEN;
-        coordinator = closeLater(Coordinator.start(CoordinatorOptions.single("c1", data), time));
-        gateway = gateway(GatewayOptions.defaults());
-        coordinator.announce("127.0.0.1:" + gateway.port());
+        coordinator = closeLater(Coordinator.start(coordinatorOptions("c1"), time));
+        gateway = serve(coordinator, data);
         advanceUntil(() -> state().cluster().level() == FeatureLevel.SUPPORTED);
         keys.put(Sender.HOST_KEY, HostKey.read(data).orElseThrow());
         createAccounts();
@@ -141,10 +176,93 @@ final class AccessTestPool implements AutoCloseable {
             transports.put(Sender.REVOKED_NODE, join(Role.WORKER, "barn-gecko"));
             hidden.addAll(List.of("shed-tapir", "desk-lemur"));
         }
+        for (int i = 2; i <= coordinators; i++) {
+            addCoordinator("c" + i, tls);
+        }
         for (String id : WORKERS) {
             startWorker(id, tls ? join(Role.WORKER, id) : Transport.OPEN);
         }
         publishModel();
+        if (coordinators > 1) { // whose leases are short enough to expire
+            closeLater(new PeriodicTask("reports", time))
+                    .start(() -> workers.forEach(FakeWorker::serve), 2_000);
+        }
+    }
+
+    private Gateway serve(Coordinator node, Path data) {
+        GatewayOptions options =
+                GatewayOptions.defaults()
+                        .withTrustedProxies(TrustedProxies.parse(List.of("127.0.0.1")))
+                        .withPublicAddress(publicAddress);
+        Gateway started =
+                closeLater(Gateway.startServer(node, complete(options), new Tools(node.id())));
+        node.announce("127.0.0.1:" + started.port());
+        nodes.add(new Node(node, started, data));
+        return started;
+    }
+
+    private void addCoordinator(String id, boolean tls) throws Exception {
+        if (tls) {
+            join(Role.COORDINATOR, id);
+        }
+        Path data = directory.resolve(id);
+        serve(
+                closeLater(
+                        Coordinator.start(
+                                coordinatorOptions(id)
+                                        .withJoinAddress("127.0.0.1:" + gateway.port()),
+                                time)),
+                data);
+        advanceUntil(() ->
+                nodes.stream()
+                        .allMatch(
+                                node -> node.coordinator().coordinators().size() == nodes.size()));
+    }
+
+    private CoordinatorOptions coordinatorOptions(String id) throws IOException {
+        return CoordinatorOptions.single(id, directory.resolve(id))
+                .withRaft("127.0.0.1", FreePort.pick());
+    }
+
+    Node leader() {
+        return awaitNode(true);
+    }
+
+    Node follower() {
+        return awaitNode(false);
+    }
+
+    private Node awaitNode(boolean leader) {
+        return await().until(
+                        () ->
+                                nodes.stream()
+                                        .filter(node -> peers(node).isLeader() == leader)
+                                        .findFirst(),
+                        Optional::isPresent)
+                .orElseThrow();
+    }
+
+    static CoordinatorPeers peers(Node node) {
+        return node.coordinator().peers().orElseThrow();
+    }
+
+    /** Waits until every coordinator has applied what any of them has. */
+    void awaitReplication() {
+        long index =
+                nodes.stream()
+                        .mapToLong(node -> peers(node).self().getAppliedIndex())
+                        .max()
+                        .orElseThrow();
+        nodes.forEach(node -> peers(node).catchUp(index));
+    }
+
+    /** Stops a coordinator and takes its data directory away. */
+    void destroy(Node node) throws IOException {
+        nodes.remove(node);
+        resources.removeAll(List.of(node.gateway(), node.coordinator()));
+        node.gateway().close();
+        node.coordinator().close();
+        Files.move(node.data(), directory.resolve("lost"));
     }
 
     private <T extends AutoCloseable> T closeLater(T resource) {
@@ -153,7 +271,7 @@ final class AccessTestPool implements AutoCloseable {
     }
 
     PoolState state() {
-        return coordinator.accessControl().accounts().localState();
+        return nodes.getFirst().coordinator().accessControl().accounts().localState();
     }
 
     void advanceUntil(Callable<Boolean> condition) {
@@ -165,21 +283,22 @@ final class AccessTestPool implements AutoCloseable {
     }
 
     boolean modelIsReady() {
-        return coordinator.models().getFirst().getReady();
+        return nodes.stream()
+                .allMatch(node ->
+                        node.coordinator().models().stream().anyMatch(ModelStatus::getReady));
     }
 
     /** Starts a further gateway of the coordinator, with the installer's routes. */
     Gateway gateway(GatewayOptions options) {
+        GatewayPool pool = coordinator;
+        return closeLater(Gateway.start(pool, complete(options)));
+    }
+
+    private GatewayOptions complete(GatewayOptions options) {
         Path empty = directory.resolve("distribution");
         DownloadSource downloads =
                 new DownloadSource(empty, empty, directory.resolve("cache"), "1", Optional.empty());
-        GatewayPool pool = coordinator;
-        return closeLater(
-                Gateway.start(
-                        pool,
-                        options.withAddress("127.0.0.1", 0)
-                                .withDownloads(downloads)
-                                .withTimeouts(TIMEOUTS)));
+        return options.withAddress("127.0.0.1", 0).withDownloads(downloads).withTimeouts(TIMEOUTS);
     }
 
     OperationClient client(Sender sender, Gateway to) {
@@ -258,22 +377,28 @@ final class AccessTestPool implements AutoCloseable {
         return Transport.of(new NodeTls(credentials, time::unixMillis));
     }
 
+    /** Enrols a node at the newest coordinator. */
     private Transport join(Role role, String id) throws Exception {
+        Gateway newest = nodes.getLast().gateway();
         TokenRequest request =
                 TokenRequest.newBuilder().setRole(role.toWire()).setUses(1).setMinutes(60).build();
         byte[] secret =
-                IdentityGrpc.newBlockingStub(client(Sender.COORDINATOR_NODE).channel())
+                IdentityGrpc.newBlockingStub(client(Sender.COORDINATOR_NODE, newest).channel())
                         .issueToken(request)
                         .getSecret()
                         .toByteArray();
         JoinToken token =
                 JoinToken.of(
-                        List.of("127.0.0.1:" + gateway.port()),
+                        List.of("127.0.0.1:" + newest.port()),
                         coordinator.transport().tls().orElseThrow().credentials().authority(),
                         secret,
                         role);
         return transport(
-                new Joining(NodeFolder.in(directory.resolve(id)), time).join(token, id, List.of()));
+                new Joining(NodeFolder.in(directory.resolve(id)), time)
+                        .join(
+                                token,
+                                id,
+                                role == Role.COORDINATOR ? List.of("127.0.0.1") : List.of()));
     }
 
     private void startWorker(String id, Transport transport) throws Exception {
@@ -294,26 +419,31 @@ final class AccessTestPool implements AutoCloseable {
         var server = builder.build().start();
         resources.add(server::shutdownNow);
         String endpoint = "127.0.0.1:" + server.getPort();
-        String name = "Wombat" + workers.size();
+        String name = "Wombat" + route.size();
         hidden.addAll(List.of(endpoint, name));
-        int first = 3 * workers.size();
+        int first = 3 * route.size();
         route.add(
                 RouteStageMessage.newBuilder()
                         .setWorkerId(id)
                         .setEndpoint(endpoint)
                         .setSpan(SpanMessage.newBuilder().setFirst(first).setEnd(first + 3))
                         .build());
-        var channel = transport.to("127.0.0.1:" + gateway.port(), PeerRule.COORDINATOR).build();
-        resources.add(channel::shutdownNow);
-        workers.add(
-                new FakeWorker(
-                        channel,
-                        FakeWorker.hello(id)
-                                .setMemoryBytes(WORKER_MEMORY_BYTES)
-                                .setEndpoint(endpoint)
-                                .setName(name)
-                                .setOwner(MEMBER),
-                        false));
+        for (Node node : nodes) {
+            var channel =
+                    transport
+                            .to("127.0.0.1:" + node.gateway().port(), PeerRule.COORDINATOR)
+                            .build();
+            resources.add(channel::shutdownNow);
+            workers.add(
+                    new FakeWorker(
+                            channel,
+                            FakeWorker.hello(id)
+                                    .setMemoryBytes(WORKER_MEMORY_BYTES)
+                                    .setEndpoint(endpoint)
+                                    .setName(name)
+                                    .setOwner(MEMBER),
+                            false));
+        }
     }
 
     private void publishModel() throws Exception {
@@ -332,13 +462,34 @@ final class AccessTestPool implements AutoCloseable {
         advanceUntil(this::modelIsReady);
     }
 
+    /** A machine with one problem, and one model file that takes until it is cancelled to read. */
+    private record Tools(String id) implements OperatorTools {
+        @Override
+        public List<Map<String, Object>> diagnose() {
+            return List.of(Map.of("urgency", "soon", "what", "there is no backup"));
+        }
+
+        @Override
+        public List<String> publishableFiles() {
+            return List.of("/" + id + ".gguf");
+        }
+
+        @Override
+        public OperatorTools.PublishedModel publish(
+                String model, boolean replace, OperatorTools.ProgressListener listener)
+                throws InterruptedException {
+            listener.onNotice(id + " reads " + model);
+            return new SynchronousQueue<OperatorTools.PublishedModel>().take();
+        }
+    }
+
     private final class Head extends HeadGrpc.HeadImplBase {
         @Override
         public void run(RunRequest request, StreamObserver<GenerationEvent> out) {
             var call = new ScriptedHead.Call((ServerCallStreamObserver<GenerationEvent>) out);
             Started.Builder started =
                     Started.newBuilder()
-                            .setModelId(coordinator.models().getFirst().getModelId())
+                            .setModelId(state().models().firstKey())
                             .setPromptTokens(ScriptedHead.PROMPT_TOKENS)
                             .addAllRoute(route);
             out.onNext(GenerationEvent.newBuilder().setStarted(started).build());

@@ -1,5 +1,9 @@
 package coop.sahkar.coordinator.gateway.access;
 
+import static coop.sahkar.coordinator.gateway.access.Location.CA_KEY_HOLDER;
+import static coop.sahkar.coordinator.gateway.access.Location.LEADER;
+import static coop.sahkar.coordinator.gateway.access.Location.OWNER;
+import static coop.sahkar.coordinator.gateway.access.Location.PREFER_LEADER;
 import static coop.sahkar.coordinator.gateway.access.Permission.ANYONE;
 import static coop.sahkar.coordinator.gateway.access.Permission.ANY_NODE;
 import static coop.sahkar.coordinator.gateway.access.Permission.COORDINATOR_NODE;
@@ -33,6 +37,7 @@ import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.CaKeyGrpc;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.DirectLinksGrpc;
+import coop.sahkar.proto.v1.ForwardingGrpc;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
 import coop.sahkar.proto.v1.LedgerGrpc;
@@ -74,9 +79,6 @@ public final class AccessTable {
                     "Inference",
                     row("Generate, embed, rerank", USER)
                             .post(
-                                    "/v1/chat/completions",
-                                    "/v1/completions",
-                                    "/v1/responses",
                                     "/v1/messages",
                                     "/v1/embeddings",
                                     "/v1/rerank",
@@ -90,17 +92,21 @@ public final class AccessTable {
                                     RestrictedGenerationGrpc.getGenerateWithImagesMethod(),
                                     RestrictedGenerationGrpc.getEmbedMethod(),
                                     RestrictedGenerationGrpc.getRerankMethod()),
+                    row("Generate, or continue a stream or stored response", USER)
+                            .at(OWNER)
+                            .post("/v1/chat/completions", "/v1/completions", "/v1/responses"),
                     row("Count tokens, tokenize", USER)
-                            .post(
-                                    "/v1/chat/completions/input_tokens",
-                                    "/v1/responses/input_tokens",
-                                    "/v1/messages/count_tokens")
+                            .post("/v1/chat/completions/input_tokens", "/v1/messages/count_tokens")
                             .post("/tokenize", "/detokenize", "/apply-template")
                             .grpc(
                                     GenerationGrpc.getCountTokensMethod(),
                                     RestrictedGenerationGrpc.getCountTokensMethod(),
                                     RestrictedGenerationGrpc.getCountTokensWithImagesMethod()),
+                    row("Count a response's input tokens", USER)
+                            .at(OWNER)
+                            .post("/v1/responses/input_tokens"),
                     row("Read or delete a stored response", USER)
+                            .at(OWNER)
                             .get("/v1/responses/{id}")
                             .delete("/v1/responses/{id}"),
                     row("List models", USER)
@@ -109,7 +115,10 @@ public final class AccessTable {
                     row("List models", ANYONE)
                             .grpc(ModelsGrpc.getListMethod())
                             .visitors(LABELS_UNLESS_NONE_AND_KEY_REQUIRED),
-                    row("Read usage", USER).get("/v1/usage").grpc(AccountsGrpc.getUsageMethod()));
+                    row("Read usage", USER)
+                            .at(LEADER)
+                            .get("/v1/usage")
+                            .grpc(AccountsGrpc.getUsageMethod()));
 
     private static final Section STATUS =
             section(
@@ -152,6 +161,7 @@ public final class AccessTable {
                             .visitors(LABELS_UNLESS_NONE_AND_PUBLIC),
                     row("Read the status", ANYONE).grpc(PoolGrpc.getStatusMethod()),
                     row("Read the dashboard", ANYONE)
+                            .at(PREFER_LEADER)
                             .get(
                                     "/v1/pool",
                                     "/v1/pool/machines",
@@ -162,6 +172,7 @@ public final class AccessTable {
                                     LABELS_UNLESS_NONE,
                                     "This pool's status is visible to callers with an API key only."),
                     row("Check whether a model fits", MEMBER_OR_HOST)
+                            .at(OWNER)
                             .get("/v1/fit")
                             .grpc(ModelsGrpc.getFitMethod())
                             .forbidden(
@@ -170,7 +181,7 @@ public final class AccessTable {
     private static final Section ACCOUNTS =
             section(
                     "Accounts and keys",
-                    row("Sign up", ANYONE).post("/v1/signup", "/v1/signup/check"),
+                    row("Sign up", ANYONE).at(PREFER_LEADER).post("/v1/signup", "/v1/signup/check"),
                     row("Describe the caller", USER).get("/v1/account"),
                     row("List own keys and machines", PERSON)
                             .get(
@@ -178,10 +189,12 @@ public final class AccessTable {
                                     "/v1/account/machines",
                                     "/v1/account/signing-keys"),
                     row("Create or revoke an own key", PERSON)
+                            .at(PREFER_LEADER)
                             .post("/v1/account/keys")
                             .delete("/v1/account/keys/{id}")
                             .reason(OPTIONAL),
                     row("Add an own machine", PERSON)
+                            .at(CA_KEY_HOLDER)
                             .post("/v1/account/machines")
                             .reason(OPTIONAL)
                             .level(FeatureLevel.SIGNUP),
@@ -215,6 +228,7 @@ public final class AccessTable {
                             .get("/v1/invitations")
                             .forbidden(ONLY_INVITERS),
                     row("Create an invitation", INVITER)
+                            .at(PREFER_LEADER)
                             .post("/v1/invitations")
                             .forbidden(ONLY_INVITERS)
                             .reason(OPTIONAL)
@@ -224,6 +238,7 @@ public final class AccessTable {
                             .forbidden(ONLY_INVITERS)
                             .reason(OPTIONAL),
                     row("Create a join token", INVITER)
+                            .at(CA_KEY_HOLDER)
                             .post("/v1/join-tokens")
                             .reason(OPTIONAL)
                             .forbidden("Ask an operator to let a machine join; {caller}."));
@@ -235,17 +250,21 @@ public final class AccessTable {
                             .get("/v1/members")
                             .forbidden("The list of members needs an API key."),
                     row("Register a signing key", MEMBER)
+                            .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys")
                             .forbidden("Only a member's API key registers a signing key; {caller}.")
                             .level(FeatureLevel.RECORD),
                     row("Name an own device", MEMBER)
+                            .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys/{id}")
                             .forbidden("Only a member's API key names a device; {caller}.")
                             .level(FeatureLevel.DEVICE_NAMES),
                     row("Submit a signed statement", ANYONE)
+                            .at(PREFER_LEADER)
                             .post("/v1/statements")
                             .level(FeatureLevel.RECORD),
                     row("Find the accounts of a signing key", ANYONE)
+                            .at(PREFER_LEADER)
                             .post("/v1/signing-keys/lookup")
                             .level(FeatureLevel.RECORD),
                     row("List proposals", USER).get("/v1/proposals"),
@@ -253,11 +272,13 @@ public final class AccessTable {
                             .grpc(AccountsGrpc.getListProposalsMethod())
                             .visitors(NAMES_ONLY),
                     row("Propose", VOTER)
+                            .at(PREFER_LEADER)
                             .post("/v1/proposals")
                             .grpc(AccountsGrpc.getProposeMethod())
                             .reason(REQUIRED)
                             .level(FeatureLevel.VOTES),
                     row("Vote without a signing key", VOTER)
+                            .at(PREFER_LEADER)
                             .post("/v1/proposals/{id}/vote")
                             .grpc(AccountsGrpc.getVoteMethod())
                             .level(FeatureLevel.VOTES),
@@ -314,6 +335,7 @@ public final class AccessTable {
                             .reason(OPTIONAL)
                             .level(FeatureLevel.SHARING),
                     forOperators("Publish from the coordinator", "publishes models")
+                            .at(OWNER)
                             .get("/v1/publications")
                             .post("/v1/publications")
                             .delete("/v1/publications/{id}"),
@@ -328,13 +350,16 @@ public final class AccessTable {
                             .grpc(AccountsGrpc.getForgetWorkerMethod())
                             .reason(OPTIONAL)
                             .level(FeatureLevel.AUDITS),
-                    forOperators("Run diagnostics", "runs diagnostics").get("/v1/findings"),
+                    forOperators("Run diagnostics", "runs diagnostics")
+                            .at(OWNER)
+                            .get("/v1/findings"),
                     forOperators("Download a backup", "takes a backup").get("/v1/backup"));
 
     private static final Section NODES =
             section(
                     "Nodes",
                     row("Join with a token, renew a certificate", ANYONE)
+                            .at(CA_KEY_HOLDER)
                             .grpc(IdentityGrpc.getJoinMethod(), IdentityGrpc.getRenewMethod()),
                     row("List the coordinators", ANYONE)
                             .grpc(ClusterGrpc.getGroupMethod())
@@ -364,15 +389,21 @@ public final class AccessTable {
                                     ClusterGrpc.getRemoveMethod(),
                                     ClusterGrpc.getTransferMethod(),
                                     ClusterGrpc.getBackupMethod()),
-                    row("Issue join tokens, list nodes", COORDINATOR_NODE)
-                            .grpc(IdentityGrpc.getIssueTokenMethod(), IdentityGrpc.getListMethod()),
                     row("Share the CA key among voting members", COORDINATOR_NODE)
                             .grpc(CaKeyGrpc.getGetMethod(), CaKeyGrpc.getShareMethod()),
+                    row("Issue join tokens", COORDINATOR_NODE)
+                            .at(CA_KEY_HOLDER)
+                            .grpc(IdentityGrpc.getIssueTokenMethod()),
+                    row("List nodes", COORDINATOR_NODE).grpc(IdentityGrpc.getListMethod()),
                     row("Revoke a node", COORDINATOR_NODE)
                             .grpc(IdentityGrpc.getRevokeMethod())
                             .reason(FOR_OTHERS_IF_MEMBERS_DECIDE),
                     row("Fetch a segment of the record", COORDINATOR_NODE)
                             .grpc(ClusterGrpc.getGetSegmentMethod()),
+                    row("Forward a request", COORDINATOR_NODE)
+                            .grpc(
+                                    ForwardingGrpc.getDescribeMethod(),
+                                    ForwardingGrpc.getForwardMethod()),
                     row("Share rate limits", COORDINATOR_NODE)
                             .grpc(LimitsGrpc.getTakeMethod(), LimitsGrpc.getSettleMethod()),
                     row("Share the prefix cache index", COORDINATOR_NODE)
@@ -409,6 +440,16 @@ public final class AccessTable {
 
     public static Optional<Operation> forGrpcMethod(String fullMethodName) {
         return Optional.ofNullable(BY_GRPC_METHOD.get(fullMethodName));
+    }
+
+    /** Returns the row of a mounted route, which may be that of a gRPC method. */
+    public static Optional<Operation> find(String pattern, HttpMethod method) {
+        return Optional.ofNullable(
+                        forPath(pattern).get(method == HttpMethod.HEAD ? HttpMethod.GET : method))
+                .or(() ->
+                        pattern.startsWith("/")
+                                ? forGrpcMethod(pattern.substring(1))
+                                : Optional.empty());
     }
 
     private static void index(Operation operation) {

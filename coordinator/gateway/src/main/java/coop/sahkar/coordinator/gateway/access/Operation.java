@@ -20,6 +20,7 @@ import java.util.Optional;
  *     for the caller's name and role
  * @param hiddenMessage the error for a visitor who may not see the response
  * @param featureLevel the level that the pool needs; services check what only some arguments need
+ * @param location which coordinator runs it
  */
 public record Operation(
         String title,
@@ -30,7 +31,8 @@ public record Operation(
         VisitorView visitors,
         String hiddenMessage,
         ReasonRule reason,
-        int featureLevel) {
+        int featureLevel,
+        Location location) {
 
     private static final String KEY_REQUIRED =
             "This pool shows this only to callers with an API key.";
@@ -124,6 +126,7 @@ public record Operation(
         private String hiddenMessage = KEY_REQUIRED;
         private ReasonRule reason = ReasonRule.NONE;
         private int featureLevel = FeatureLevel.NONE;
+        private Location location = Location.LOCAL;
 
         Builder(String title, Permission permission) {
             this.title = title;
@@ -186,6 +189,11 @@ public record Operation(
             return this;
         }
 
+        Builder at(Location where) {
+            location = where;
+            return this;
+        }
+
         Operation build() {
             return new Operation(
                     title,
@@ -196,7 +204,8 @@ public record Operation(
                     visitors,
                     hiddenMessage,
                     reason,
-                    featureLevel);
+                    featureLevel,
+                    location);
         }
     }
 }

@@ -60,6 +60,11 @@ public enum Permission {
         return this == ANYONE || this == MONITORING || this == USER;
     }
 
+    /** Whether an invalid API key is always refused. */
+    public boolean checksKey() {
+        return nodes == null && this != ANYONE && this != MONITORING;
+    }
+
     /** Whether a caller's role suffices. */
     boolean allows(Caller caller, AccountService accounts) {
         return switch (this) {

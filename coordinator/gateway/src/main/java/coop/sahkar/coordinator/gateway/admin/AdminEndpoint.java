@@ -78,8 +78,14 @@ final class AdminEndpoint extends JsonService implements MethodRouter {
         Handler handler =
                 Objects.requireNonNull(
                         handlers.get(method), "a row of the access table has no handler");
+        return run(handler, new AdminRequest(context, request));
+    }
+
+    /** Runs a handler, and maps its refusals to HTTP errors. */
+    static HttpResponse run(Handler handler, AdminRequest request) {
+        ServiceRequestContext context = request.context();
         try {
-            return handler.handle(new AdminRequest(context, request));
+            return handler.handle(request);
         } catch (SignupService.SignupException refused) {
             SignupProblem problem = refused.problem();
             return OpenAiErrors.httpError(status(problem), problem.message(), problem.code());

@@ -8,6 +8,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.control.CoordinatorPeers;
 import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
@@ -28,6 +29,7 @@ import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListFitsReply;
+import coop.sahkar.proto.v1.PeerDescription;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.EnumMap;
@@ -228,8 +230,14 @@ public final class PoolMonitor implements AutoCloseable {
         fields.put("led", !status.getLeaderId().isEmpty());
         fields.put("certificates", pool.transport().tls().isPresent());
         fields.put("home", status.getHome());
-        fields.put("running", status.getRunning());
-        fields.put("waiting", status.getWaiting());
+        List<PeerDescription> peers =
+                pool.peers().map(CoordinatorPeers::lastPoll).orElse(List.of());
+        fields.put(
+                "running",
+                status.getRunning() + peers.stream().mapToInt(PeerDescription::getRunning).sum());
+        fields.put(
+                "waiting",
+                status.getWaiting() + peers.stream().mapToInt(PeerDescription::getWaiting).sum());
         fields.put("machines", PoolSummary.workerTotals(status));
         boolean named = visibility == PageVisibility.NAMES;
         Map<String, WorkerStatus> workers = new HashMap<>();

@@ -36,9 +36,11 @@ public final class ResumableStreamRegistry {
 
     private final SecureRandom random = new SecureRandom();
     private final ScheduledExecutorService timer;
+    private final String idPrefix;
     private final Map<String, ResumableStream> streams = new LinkedHashMap<>();
 
-    public ResumableStreamRegistry(ScheduledExecutorService timer) {
+    public ResumableStreamRegistry(ScheduledExecutorService timer, String idPrefix) {
+        this.idPrefix = idPrefix;
         this.timer = timer;
     }
 
@@ -50,7 +52,7 @@ public final class ResumableStreamRegistry {
     public HttpResponse register(HttpResponse stream) {
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
-        String id = HexFormat.of().formatHex(bytes);
+        String id = idPrefix + HexFormat.of().formatHex(bytes);
         ResumableStream resumable =
                 new ResumableStream(
                         id,

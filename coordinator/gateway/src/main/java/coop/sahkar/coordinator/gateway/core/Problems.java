@@ -149,11 +149,11 @@ public final class Problems {
                 1_000);
     }
 
-    /** This coordinator does not track usage, because it is not the leader. */
+    /** A request for usage could not be forwarded to the leader. */
     public static Problem notLeader() {
         return new Problem(
                 Problem.Kind.NOT_LEADER,
-                "Another coordinator is the leader and tracks usage; send the request there.",
+                "The leader tracks usage, but cannot be reached or runs an older release; try again soon, or check 'sahkar coordinator status'.",
                 "",
                 1_000);
     }

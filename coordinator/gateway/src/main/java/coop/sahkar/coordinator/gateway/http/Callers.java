@@ -12,11 +12,12 @@ import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import io.netty.util.AttributeKey;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 
 /** Stores a request's caller and visibility in its context, for HTTP and gRPC. */
 public final class Callers {
     /** The header in which some SDKs send the API key. */
-    static final String API_KEY_HEADER = "x-api-key";
+    public static final String API_KEY_HEADER = "x-api-key";
 
     private static final AttributeKey<Caller> CALLER =
             AttributeKey.valueOf(Callers.class, "CALLER");
@@ -62,6 +63,11 @@ public final class Callers {
         return Objects.requireNonNull(context.attr(CALLER), "the request was not authenticated");
     }
 
+    /** Returns a request's caller; empty if its key was refused or not checked. */
+    public static Optional<Caller> find(ServiceRequestContext context) {
+        return Optional.ofNullable(context.attr(CALLER));
+    }
+
     /** Returns the hash of the API key that a request carries. */
     public static String keyHash(ServiceRequestContext context) {
         RequestHeaders headers = context.request().headers();
@@ -70,20 +76,25 @@ public final class Callers {
                         headers.get(HttpHeaderNames.AUTHORIZATION), headers.get(API_KEY_HEADER)));
     }
 
-    /** Authenticates a request and, on success, stores its caller. */
+    /** Checks a request's API key. */
     public static ApiKeyAuthenticator.Result authenticate(
             ApiKeyAuthenticator authenticator, ServiceRequestContext context) {
         RequestHeaders headers = context.request().headers();
-        ApiKeyAuthenticator.Result result =
-                authenticator.authenticate(
-                        headers.get(HttpHeaderNames.AUTHORIZATION),
-                        headers.get(API_KEY_HEADER),
-                        ClientAddresses.of(context));
+        return authenticator.authenticate(
+                headers.get(HttpHeaderNames.AUTHORIZATION),
+                headers.get(API_KEY_HEADER),
+                ClientAddresses.of(context));
+    }
+
+    /** Stores a request's caller, if it was accepted. */
+    public static void store(
+            ServiceRequestContext context,
+            ApiKeyAuthenticator authenticator,
+            ApiKeyAuthenticator.Result result) {
         if (result instanceof ApiKeyAuthenticator.Result.Accepted(Caller caller)) {
             context.setAttr(CALLER, caller);
             context.setAttr(AUTHENTICATOR, authenticator);
         }
-        return result;
     }
 
     /**

@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.gateway.completion.ResumableFormat;
 import coop.sahkar.coordinator.gateway.completion.ResumableStreamRegistry;
 import coop.sahkar.coordinator.gateway.completion.ResumeTokens;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.forward.Forwarder;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
@@ -35,11 +36,16 @@ public final class CompletionService extends JsonService {
     private final CompletionDispatcher dispatcher;
     private final ResumableStreamRegistry streams;
     private final ResumeTokens resumeTokens;
+    private final Forwarder forwarder;
     private final boolean chat;
     private final EchoResolver echoResolver;
 
     public CompletionService(
-            CompletionDispatcher dispatcher, ResumableStreamRegistry streams, boolean chat) {
+            CompletionDispatcher dispatcher,
+            ResumableStreamRegistry streams,
+            Forwarder forwarder,
+            boolean chat) {
+        this.forwarder = forwarder;
         this.streams = streams;
         this.resumeTokens =
                 new ResumeTokens(
@@ -75,7 +81,7 @@ public final class CompletionService extends JsonService {
         if (lastEventId != null && !lastEventId.isEmpty()) {
             HttpResponse resumed = streams.resume(lastEventId);
             return resumed == null
-                    ? resumeFromToken(context, caller, rawRequest, lastEventId)
+                    ? resumeFromToken(context, httpRequest, caller, rawRequest, lastEventId)
                     : resumed;
         }
         long seed = random.nextLong(1, Long.MAX_VALUE);
@@ -133,13 +139,18 @@ public final class CompletionService extends JsonService {
     /** Resumes a stream that another coordinator started. */
     private HttpResponse resumeFromToken(
             ServiceRequestContext context,
+            AggregatedHttpRequest httpRequest,
             Caller caller,
             ResumeTokens.RawRequest rawRequest,
             String lastEventId) {
         ResumeTokens.ResumeState state =
                 ResumableStreamRegistry.decodeResumeState(lastEventId, resumeTokens, rawRequest);
         if (state == null) {
-            return ResumableStreamRegistry.notFound();
+            return forwarder.serveAt(
+                    forwarder.ownerOf(lastEventId),
+                    context,
+                    httpRequest,
+                    ResumableStreamRegistry::notFound);
         }
         StreamMark identity = state.token();
         OpenAiRequest request =

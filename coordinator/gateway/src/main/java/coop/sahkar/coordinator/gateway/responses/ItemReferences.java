@@ -13,6 +13,19 @@ import tools.jackson.databind.node.ObjectNode;
 final class ItemReferences {
     private ItemReferences() {}
 
+    /** Returns the id in the last reference; empty if there is none. */
+    static String lastId(ObjectNode request) {
+        return request.path("input")
+                .valueStream()
+                .filter(ItemReferences::isReference)
+                .map(item -> item.path("id").asString(""))
+                .reduce("", (_, later) -> later);
+    }
+
+    private static boolean isReference(JsonNode item) {
+        return item.path("type").asString("").equals("item_reference");
+    }
+
     /**
      * Replaces references with their items. A reference to an expired item stays, and {@link
      * ResponseInput} drops it.
@@ -26,7 +39,7 @@ final class ItemReferences {
             return null;
         }
         for (int i = 0; i < input.size(); i++) {
-            if (input.get(i).path("type").asString("").equals("item_reference")) {
+            if (isReference(input.get(i))) {
                 String id = input.get(i).path("id").asString("");
                 JsonNode item = lookup.apply(id);
                 if (item != null) {

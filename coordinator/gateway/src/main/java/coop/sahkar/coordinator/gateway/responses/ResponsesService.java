@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.ServedBy;
@@ -11,6 +12,7 @@ import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.forward.Forwarder;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
@@ -23,7 +25,9 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -31,14 +35,16 @@ import tools.jackson.databind.node.ObjectNode;
 
 /** Serves {@code POST /v1/responses} and the stored responses. */
 public final class ResponsesService extends JsonService {
-    private static final int ID_BYTES = 24;
+    private static final int ID_BYTES = 20;
 
     private final SecureRandom random = new SecureRandom();
     private final ResponseStore store = new ResponseStore();
     private final CompletionDispatcher dispatcher;
     private final Time time;
+    private final Forwarder forwarder;
 
-    public ResponsesService(CompletionDispatcher dispatcher) {
+    public ResponsesService(CompletionDispatcher dispatcher, Forwarder forwarder) {
+        this.forwarder = forwarder;
         this.dispatcher = dispatcher;
         this.time = dispatcher.runner().time();
     }
@@ -50,6 +56,44 @@ public final class ResponsesService extends JsonService {
 
     @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        return serveAtOwner(context, httpRequest, () -> create(context, httpRequest));
+    }
+
+    /** Wraps another endpoint whose requests may refer to stored responses. */
+    public HttpService atOwner(JsonService endpoint) {
+        return new JsonService() {
+            @Override
+            protected boolean acceptsImages() {
+                return true;
+            }
+
+            @Override
+            public HttpResponse handle(
+                    ServiceRequestContext context, AggregatedHttpRequest request) {
+                return serveAtOwner(context, request, () -> endpoint.handle(context, request));
+            }
+        };
+    }
+
+    /** A conversation continues on the coordinator that stores its latest turn. */
+    private HttpResponse serveAtOwner(
+            ServiceRequestContext context,
+            AggregatedHttpRequest request,
+            Supplier<HttpResponse> local) {
+        if (!forwarder.canForward(context)) {
+            return local.get();
+        }
+        ObjectNode body = Json.object(request.content().array());
+        String id = body.path("previous_response_id").asString("");
+        return forwarder.serveAt(
+                ownerOf(id.isEmpty() ? ItemReferences.lastId(body) : id), context, request, local);
+    }
+
+    private Optional<String> ownerOf(String responseOrItemId) {
+        return forwarder.ownerOf(responseOrItemId.replaceFirst("^[a-z]+_", ""));
+    }
+
+    private HttpResponse create(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         Caller caller = Callers.of(context);
 
         try {
@@ -152,7 +196,7 @@ public final class ResponsesService extends JsonService {
     private ResponsesFormat format(ResponseRequest request, Caller caller) {
         byte[] idBytes = new byte[ID_BYTES];
         random.nextBytes(idBytes);
-        String id = "resp_" + HexFormat.of().formatHex(idBytes);
+        String id = "resp_" + forwarder.idPrefix() + HexFormat.of().formatHex(idBytes);
         long now = time.unixMillis();
         return new ResponsesFormat(
                 id,
@@ -193,6 +237,15 @@ public final class ResponsesService extends JsonService {
     /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */
     public HttpResponse serveStored(ServiceRequestContext context, HttpRequest request) {
         String id = String.valueOf(context.pathParam("id"));
+        return forwarder.serveAt(
+                ownerOf(id),
+                context,
+                AggregatedHttpRequest.of(request.headers()),
+                () -> serveStored(context, request, id));
+    }
+
+    private HttpResponse serveStored(
+            ServiceRequestContext context, HttpRequest request, String id) {
         String account = Callers.of(context).account();
         long now = time.unixMillis();
         if (request.method() == HttpMethod.DELETE) {

@@ -1,5 +1,5 @@
 // Problems that need an operator, most urgent first: those derived from pool state, and those that
-// the coordinator detects on its own machine.
+// the coordinators detect on their own machines.
 
 import { Absences } from "./capacity.js";
 import { Copyable } from "./controls.js";
@@ -35,6 +35,7 @@ const MAX_CLOCK_SKEW_SECONDS = 30;
  * @property {Pool["absent"]} [absent] the machines whose absence may be the cause
  * @property {string} mend the remedy, usually a command
  * @property {"machine" | "pool"} [where] the scope; set only on the coordinator's English findings
+ * @property {string[]} [coordinators] those that report it, if the pool has several
  * @property {string} [code] set only on findings from the coordinator
  * @property {Record<string, string | number>} [values] the values of the message's placeholders
  */
@@ -175,7 +176,7 @@ export function Findings({ pool }) {
     h(
       "ul",
       { class: "findings" },
-      findings.map(({ urgency, what, cause, absent, mend, where }) =>
+      findings.map(({ urgency, what, cause, absent, mend, where, coordinators }) =>
         h(
           "li",
           { key: what },
@@ -183,6 +184,7 @@ export function Findings({ pool }) {
           h(
             "div",
             { lang: where && "en" },
+            coordinators && `${bidiIsolate(coordinators.join(", "))}: `,
             what,
             cause && h("small", { lang: "en" }, cause),
             absent && h(Absences, { machines: absent }),

@@ -197,7 +197,8 @@ class ChatImagesTest {
             ChatImages images = new ChatImages(runner);
             ServiceRequestContext context =
                     ServiceRequestContext.of(HttpRequest.of(HttpMethod.POST, CHAT));
-            Callers.authenticate(fixture.pool.accessControl().authenticator(), context);
+            var authenticator = fixture.pool.accessControl().authenticator();
+            Callers.store(context, authenticator, Callers.authenticate(authenticator, context));
             new RequestMemory(0).serve((_, _) -> HttpResponse.of(200), context, context.request());
             Chat chat =
                     request(ChatImage.newBuilder().setFile(ByteString.copyFrom(FILE))).getChat();

@@ -1,14 +1,15 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.AccountUsage;
+import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.UsageReply;
 import coop.sahkar.proto.v1.UsageRequest;
+import io.grpc.Status;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -38,21 +39,24 @@ public final class UsageCommand extends Subcommand {
 
     @Override
     public Integer call() {
-        UsageReply reply =
-                operator.callUntil(
-                        stub -> stub.usage(UsageRequest.getDefaultInstance()),
-                        UsageReply::getLeads);
-        if (!reply.getLeads()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "None of these coordinators is the leader; list the others too with --coordinator.");
-        }
-        List<AccountUsage> accounts = reply.getAccountsList();
+        List<AccountUsage> accounts = operator.call(UsageCommand::fetch);
         output.print(
                 out(),
                 () -> accounts.stream().map(UsageCommand::fields).toList(),
                 () -> accounts.isEmpty() ? "Nothing was used today." : table(accounts));
         return ExitCode.OK;
+    }
+
+    /** A coordinator that cannot forward the call to the leader counts as unavailable. */
+    private static List<AccountUsage> fetch(AccountsBlockingStub stub) {
+        UsageReply reply = stub.usage(UsageRequest.getDefaultInstance());
+        if (!reply.getLeads()) {
+            throw Status.UNAVAILABLE
+                    .withDescription(
+                            "it cannot get the usage from the leader; 'sahkar coordinator status' shows the leader")
+                    .asRuntimeException();
+        }
+        return reply.getAccountsList();
     }
 
     private static Table table(List<AccountUsage> accounts) {

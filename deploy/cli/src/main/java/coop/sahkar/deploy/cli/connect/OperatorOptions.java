@@ -23,7 +23,6 @@ import java.net.NetworkInterface;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import picocli.CommandLine.Mixin;
@@ -95,27 +94,15 @@ public final class OperatorOptions {
 
     /** Makes the call on the first available coordinator. */
     public <T> T call(Function<AccountsBlockingStub, T> rpc) {
-        return callUntil(rpc, _ -> true);
-    }
 
-    /**
-     * Calls the coordinators in order until a reply is accepted; otherwise returns the last reply.
-     */
-    public <T> T callUntil(Function<AccountsBlockingStub, T> rpc, Function<T, Boolean> accept) {
-        Optional<T> reply = Optional.empty();
         StatusRuntimeException unavailable = null;
         Transport transport = pool.operatorTransport();
         for (CoordinatorAddress address : pool.addresses()) {
             ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
             try {
-                reply =
-                        Optional.of(
-                                rpc.apply(
-                                        OperatorStubs.accounts(channel, keyFor(address))
-                                                .withInterceptors(withReason())));
-                if (accept.apply(reply.get())) {
-                    break;
-                }
+                return rpc.apply(
+                        OperatorStubs.accounts(channel, keyFor(address))
+                                .withInterceptors(withReason()));
             } catch (StatusRuntimeException e) {
                 if (!ConnectionDiagnosis.isUnavailable(e)) {
                     throw e;
@@ -125,10 +112,7 @@ public final class OperatorOptions {
                 channel.shutdownNow();
             }
         }
-        if (reply.isEmpty()) {
-            throw ConnectionDiagnosis.failure(pool.addresses(), transport, unavailable);
-        }
-        return reply.get();
+        throw ConnectionDiagnosis.failure(pool.addresses(), transport, unavailable);
     }
 
     private ClientInterceptor withReason() {
