@@ -132,7 +132,7 @@ public final class ApiKeyAuthenticator {
         return new Result.Refused(
                 new Problem(
                         Problem.Kind.NOT_LEADER,
-                        "This coordinator has not reached a majority of the others for %d s and cannot authenticate requests; use another coordinator. If the majority is lost for good, an operator must run 'sahkar coordinator recover'."
+                        "This coordinator has not reached a majority of the others for %d s and cannot authenticate requests; use another coordinator. If the majority is lost for good, an operator must run 'coordinator recover' on a survivor."
                                 .formatted(MAX_STALENESS_MILLIS / 1_000),
                         "",
                         RETRY_AFTER_MILLIS));

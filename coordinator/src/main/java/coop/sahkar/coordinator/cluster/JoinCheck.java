@@ -72,26 +72,30 @@ record JoinCheck(
 
     private String restartAdvice() {
         return members.size() == 1
-                ? "Stop it, and start it with this command"
+                ? "On its machine, restart it with this command"
                 : "Only a sole coordinator can change its address. Remove all but the contacted one with 'sahkar coordinator remove ID', and restart that one with this command";
     }
 
     private String unreachableAdvice(GroupMember member, Supplier<String> restartCommand) {
         String firewall =
-                "Allow TCP connections from this machine to that address in the firewalls. ";
+                "Allow TCP connections from this machine to that address in the firewalls.";
         return firewall
                 + switch (members.size()) {
-                    case 1 ->
-                            "If the address is wrong, restart that coordinator with another, such as:\n  "
-                                    + restartCommand.get();
+                    case 1 -> otherAddressAdvice(member, restartCommand.get());
                     case 2 ->
-                            "If it is down, the pool has no quorum: "
+                            " If it is down, the pool has no quorum: "
                                     + LogUnavailableException.QUORUM_ADVICE
                                     + ".";
                     default ->
-                            "If it is down, start it, or run this on a member:\n  sahkar coordinator remove "
+                            " If it is down, start it, or run this on a member:\n  sahkar coordinator remove "
                                     + member.getId();
                 };
+    }
+
+    private static String otherAddressAdvice(GroupMember member, String command) {
+        return command.contains(member.getRaft())
+                ? ""
+                : " If the address is wrong, restart that coordinator with:\n  " + command;
     }
 
     private boolean isUnroutable(String endpoint) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
+import com.google.common.base.Throwables;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.util.Collection;
@@ -18,6 +19,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
 import org.apache.ratis.protocol.exceptions.RaftRetryFailureException;
+import org.apache.ratis.protocol.exceptions.ReconfigurationTimeoutException;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.retry.RetryPolicy;
 import org.apache.ratis.util.TimeDuration;
@@ -139,7 +141,20 @@ final class RaftClients implements AutoCloseable {
                 RetryPolicies.retryUpToMaximumCountWithFixedSleep(
                         Math.toIntExact(time.stretch(RECONFIGURE_ATTEMPTS)),
                         RaftSettings.millis(RETRY_MILLIS));
-        return build(withTimeout(RECONFIGURE_TIMEOUT_MILLIS), List.copyOf(members), limitedRetries);
+        return build(
+                withTimeout(RECONFIGURE_TIMEOUT_MILLIS),
+                List.copyOf(members),
+                event ->
+                        isStagingTimeout(event.getCause())
+                                ? RetryPolicy.NO_RETRY_ACTION
+                                : limitedRetries.handleAttemptFailure(event));
+    }
+
+    /** True if a new member stopped responding before it voted. It is probed before any retry. */
+    static boolean isStagingTimeout(@Nullable Throwable failure) {
+        return failure != null
+                && Throwables.getCausalChain(failure).stream()
+                        .anyMatch(ReconfigurationTimeoutException.class::isInstance);
     }
 
     /** Creates a client for one server that does not retry. The caller closes it. */

@@ -348,9 +348,20 @@ public final class RaftMembers {
                                 realTime.stretch(RECONFIGURE_TIMEOUT_MILLIS));
         try (NoOpWriter _ = new NoOpWriter(writeNoOp)) {
             while (!tryReconfigure(request, deadline) && !hasMembers(next)) {
+                next.stream().filter(peer -> !current.contains(peer)).forEach(this::requireRunning);
                 realTime.park(POLL_MILLIS, TimeUnit.MILLISECONDS);
             }
         }
+    }
+
+    /** Ends the join of a coordinator that has stopped, since it may return at another address. */
+    private void requireRunning(RaftPeer joiner) {
+        probe.error(joiner)
+                .ifPresent(error -> {
+                    throw new LogUnavailableException(
+                            "coordinator %s stopped responding at %s (%s): repeat the join"
+                                    .formatted(joiner.getId(), joiner.getAddress(), error));
+                });
     }
 
     /** True if the local configuration has exactly these members and no change is in progress. */
@@ -388,7 +399,8 @@ public final class RaftMembers {
         } catch (IOException e) {
             boolean retryable =
                     rootCause(e) instanceof ReconfigurationInProgressException
-                            || rootCause(e) instanceof RaftRetryFailureException;
+                            || rootCause(e) instanceof RaftRetryFailureException
+                            || RaftClients.isStagingTimeout(e);
             if (retryable && realTime.nanoTime() - deadlineNanos < 0) {
                 return false;
             }

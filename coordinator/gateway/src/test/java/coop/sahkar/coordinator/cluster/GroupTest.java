@@ -213,8 +213,7 @@ class GroupTest {
         everyMemberWrites("joined");
         stop("c");
         stop("d");
-        assertThatThrownBy(() -> remove("a", "d"))
-                .hasMessageContaining("sahkar coordinator recover");
+        assertThatThrownBy(() -> remove("a", "d")).hasMessageContaining("coordinator recover");
     }
 
     @Test

@@ -6,9 +6,11 @@ import coop.sahkar.base.PeriodicTask.TransientException;
 public class LogUnavailableException extends TransientException {
     private static final long serialVersionUID = 1;
 
-    /** The next step in every error about a missing quorum. */
+    /**
+     * The next step in every error about a missing quorum. Donors see it too, and lack the command.
+     */
     public static final String QUORUM_ADVICE =
-            "an operator must start the coordinators that are offline or, if a majority is lost for good, run 'sahkar coordinator recover' on a survivor";
+            "an operator must start the coordinators that are offline or, if a majority is lost for good, run 'coordinator recover' on a survivor";
 
     public LogUnavailableException(String message, Throwable cause) {
         super(message, cause);
