@@ -1,8 +1,11 @@
 package coop.sahkar.coordinator.raft;
 
+import java.io.Closeable;
 import java.io.IOException;
 import java.lang.reflect.Field;
+import java.lang.reflect.Method;
 import java.util.Map;
+import java.util.Optional;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerRpcWithProxy;
@@ -25,7 +28,9 @@ final class PeerAddresses {
 
     /** Adopts the addresses in the current configuration. */
     synchronized void refresh() throws IOException {
-        server.getDivision(node.group()).getRaftConf().getCurrentPeers().forEach(this::set);
+        for (RaftPeer peer : server.getDivision(node.group()).getRaftConf().getCurrentPeers()) {
+            set(peer);
+        }
     }
 
     /** Adopts the address at which a coordinator has responded, unless it is a member. */
@@ -35,16 +40,28 @@ final class PeerAddresses {
         }
     }
 
-    private void set(RaftPeer peer) {
+    private void set(RaftPeer peer) throws IOException {
         PeerProxyMap<?> proxies =
                 ((RaftServerRpcWithProxy<?, ?>) server.getServerRpc()).getProxies();
         Map<?, ?> entries = (Map<?, ?>) field(proxies, "peers");
         Object entry = entries.get(peer.getId());
         if (entry != null
                 && !((RaftPeer) field(entry, "peer")).getAddress().equals(peer.getAddress())) {
-            proxies.resetProxy(peer.getId());
             entries.remove(peer.getId());
             proxies.addRaftPeers(peer);
+            closeConnection(entry);
+        }
+    }
+
+    private static void closeConnection(Object entry) throws IOException {
+        try {
+            Method detach = entry.getClass().getDeclaredMethod("setNullProxyAndClose");
+            detach.setAccessible(true);
+            if (((Optional<?>) detach.invoke(entry)).orElse(null) instanceof Closeable connection) {
+                connection.close();
+            }
+        } catch (ReflectiveOperationException e) {
+            throw new LinkageError("this release of Ratis cannot close a peer's connection", e);
         }
     }
 
