@@ -173,6 +173,15 @@ public final class NamespaceNetwork implements AutoCloseable {
         addDropRule(to, "INPUT", "-s", address(from));
     }
 
+    /** Refuses one host's TCP connections to a port of another. */
+    public void reject(String from, String to, int port) throws IOException {
+        String rule =
+                "iptables -A INPUT -s %s -p tcp --dport %d -j REJECT --reject-with tcp-reset"
+                        .formatted(address(from), port);
+        NetworkCommand.run(inNamespace(to, List.of(rule.split(" "))));
+        withDropRules.add(to);
+    }
+
     /** Drops packets from this process to a host. */
     public void dropFromLocal(String to) throws IOException {
         addDropRule(to, "INPUT", "-s", localAddress());
