@@ -288,15 +288,13 @@ function Events({ pool }) {
 /** @param {{ pool: Pool }} props */
 export function AtAGlance({ pool }) {
   const ready = pool.models.filter((model) => model.ready || model.state === "on_demand").length;
-  /** @param {string} figure */
-  const local = (figure) => (pool.coordinators > 1 ? t("atCoordinator", { figure }) : figure);
   return h(Figures, {
     figures: [
       [t("figureMachines"), formatNumber(pool.machines.present)],
       [t("figureMemory"), formatBytes(pool.machines.lent_bytes)],
       [t("figureModels"), t("countOf", { count: ready, total: pool.models.length })],
-      [local(t("figureRunning")), formatNumber(pool.running)],
-      [local(t("figureWaiting")), formatNumber(pool.waiting)],
+      [t("figureRunning"), formatNumber(pool.running)],
+      [t("figureWaiting"), formatNumber(pool.waiting)],
       [
         t("figureTokens"),
         formatNumber(

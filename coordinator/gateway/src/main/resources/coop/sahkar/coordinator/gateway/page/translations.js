@@ -255,7 +255,6 @@ export const TEXTS = {
   figureModels: ["Models ready", "तैयार मॉडल"],
   figureRunning: ["Requests running", "चल रहे अनुरोध"],
   figureWaiting: ["Requests queued", "कतार में अनुरोध"],
-  atCoordinator: ["{figure} at this coordinator", "इस समन्वयक पर {figure}"],
   figureTokens: ["Tokens in 24 hours", "24 घंटे में टोकन"],
   countOf: ["{count} of {total}", "{total} में से {count}"],
   noMachines: ["No machine is here yet.", "अभी कोई मशीन नहीं है।"],

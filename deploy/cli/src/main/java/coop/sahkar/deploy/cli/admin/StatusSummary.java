@@ -66,7 +66,7 @@ final class StatusSummary {
         List<String> parts = new ArrayList<>();
         if (repairs.getLastCount() > 0) {
             parts.add(
-                    "repairs: %d running, %d finished, %d failed"
+                    "repairs: %d running, %d finished, %d failed (at this coordinator)"
                             .formatted(
                                     repairs.getRunning(),
                                     repairs.getFinished(),
@@ -77,7 +77,7 @@ final class StatusSummary {
                     "audits: %d passed, %d failed"
                             .formatted(audits.getAgreed(), audits.getOutvoted()));
         }
-        return parts.isEmpty() ? "" : line(String.join("; ", parts) + " (at this coordinator)");
+        return parts.isEmpty() ? "" : line(String.join("; ", parts));
     }
 
     private static String workers(PoolStatus status) {
