@@ -61,7 +61,7 @@ final class DamageAdvice {
                         .toList();
         return """
         %s, rename %s to %s.damaged, and run:
-          sahkar coordinator restore %s --id %s --data %s
+          %s
         Then %sstart again. Changes made after the backup are lost.\
         """
                 .formatted(
@@ -71,9 +71,10 @@ final class DamageAdvice {
                                         .formatted(backups),
                         folder,
                         folder.getFileName(),
-                        newest.map(DamageAdvice::argument).orElse("FILE"),
-                        id,
-                        argument(folder.resolveSibling("")),
+                        SuggestedCommands.restore(
+                                newest.map(Path::toString).orElse("FILE"),
+                                id,
+                                folder.resolveSibling("")),
                         unsaved.isEmpty()
                                 ? ""
                                 : "copy '%s' from the renamed folder into the new one, and "
@@ -82,14 +83,9 @@ final class DamageAdvice {
 
     private static Optional<Path> newest(Path backups) {
         try {
-            return BackupFiles.list(backups).reversed().stream().findFirst();
+            return BackupFiles.list(backups.toAbsolutePath()).reversed().stream().findFirst();
         } catch (IOException _) {
             return Optional.empty();
         }
-    }
-
-    private static String argument(Path path) {
-        String text = path.toAbsolutePath().toString();
-        return text.matches("[\\w./:\\\\-]+") ? text : '"' + text + '"';
     }
 }

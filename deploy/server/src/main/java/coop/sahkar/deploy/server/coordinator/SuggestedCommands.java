@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -48,6 +49,12 @@ final class SuggestedCommands {
     static String repeatJoin(List<String> typed, DataOptions data, @Nullable Endpoint raft) {
         List<String> arguments = without(typed, "--join");
         return format(raft == null ? arguments : withRaft(arguments, data, raft));
+    }
+
+    /** Restores a backup as the coordinator with this id. */
+    static String restore(String backup, String id, Path data) {
+        return format(
+                List.of("coordinator", "restore", backup, "--id", id, "--data", data.toString()));
     }
 
     /** Returns a port on the interface that leads to a gateway. */
