@@ -26,6 +26,7 @@ import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ProjectorProfile;
 import coop.sahkar.proto.tls.PrivateFiles;
@@ -484,6 +485,22 @@ class ReleasedDataIT {
     }
 
     @Test
+    void format13KeepsThePoolsTotalsEventsAndLabels() throws IOException {
+        Path backup = Path.of("src/test/resources/released/13/backup").toAbsolutePath();
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withLog((address, log) -> {
+            assertThat(log.state().dashboard().activity().minutes())
+                    .containsExactly(Map.entry(29_981_890L, new ActivityHistory.Bucket(1, 12, 0)));
+            await().untilAsserted(() ->
+                    assertThat(new Http(address).get("/v1/pool").body())
+                            .contains(
+                                    "{\"at\":1798913330,\"what\":\"joined\",\"machines\":[\"fb0a23d1\"]"));
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
+    @Test
     void format12KeepsAModelsDefaults() throws IOException {
         Path backup = Path.of("src/test/resources/released/12/backup").toAbsolutePath();
         run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
@@ -582,7 +599,8 @@ class ReleasedDataIT {
     @CsvSource({
         "aceacb33, 99, 20, 8ed2fecebd2942a0de4948b0753db617c993e2277c41bc4e6cc4f1897400e344",
         "1cac1d01, 111, 13, 456f4b04f9ba49a221450b068e01423bc5682d076b94870b57a1371c1af63f9a",
-        "05dcc733, 122, 12, c299f5c577df176a46a36218104c1d378af5615ad21e6d458164c227d4b00382"
+        "05dcc733, 122, 12, c299f5c577df176a46a36218104c1d378af5615ad21e6d458164c227d4b00382",
+        "0f394533, 133, 13, ed640feb09c6703fcb7e426aa6ddb9924a1e076051b1712f3263cac4496dfb94"
     })
     void aReleasesDataFolderAndBackupKeepTheirState(
             String release, String requestsPerMinute, int size, String root) throws IOException {

@@ -106,7 +106,6 @@ public final class PoolMonitor implements AutoCloseable {
     }
 
     public PoolMonitor(GatewayPool pool, GenerationRunner runner, WorkerPseudonyms names) {
-
         this.pool = pool;
         this.runner = runner;
         this.dashboard = pool.dashboard();
