@@ -49,7 +49,7 @@ class MembershipIT {
     void createNetwork() throws IOException {
         NamespaceSupport.orSkip("joins across several machines");
         network = NamespaceNetwork.create();
-        for (String host : List.of("c1", "c2", "c3", "w")) {
+        for (String host : List.of("c1", "c2", "c3", "c4", "w")) {
             network.addHost(host);
         }
     }
@@ -69,7 +69,7 @@ class MembershipIT {
         Node founder = foundPool();
         List<String> advice;
         try (Requests requests = new Requests("c1")) {
-            advice = refused("c2", join("c2"), "c1 has the Raft address 127.0.0.1:7312");
+            advice = refused("c2", join("c2", "c1"), "c1 has the Raft address 127.0.0.1:7312");
             requests.assertPoolWorks();
         }
         founder.close();
@@ -86,14 +86,32 @@ class MembershipIT {
 
         founder.kill();
         third.kill();
-        second.kill();
-        String recovered = finish("c2", "coordinator recover" + data("c2"), 0);
-        assertThat(recovered).contains("without c1, c3");
-        startReady("c2", commandsIn(recovered).getFirst());
+        second = recover(second, "without c1, c3");
         try (Requests requests = new Requests("c2")) {
             assertThat(finish("c1", "coordinator" + data("c1"), 8)).contains("by a recovery");
             requests.assertPoolWorks();
+
+            // Raft cannot survive this one: the second of two is killed as soon as it votes.
+            Node joining =
+                    start(
+                            "c4",
+                            join("c4", "c2") + " --raft-listen " + network.address("c4") + ":7312");
+            await().until(() -> isMember("c4", "c2") || !joining.alive());
+            assertThat(joining.alive()).as(joining::output).isTrue();
+            joining.kill();
+            requests.awaitChat();
         }
+        recover(second, "without c4");
+        try (Requests requests = new Requests("c2")) {
+            requests.assertPoolWorks();
+        }
+    }
+
+    private Node recover(Node survivor, String expected) throws Exception {
+        survivor.kill();
+        String output = finish("c2", "coordinator recover" + data("c2"), 0);
+        assertThat(output).contains(expected);
+        return startReady("c2", commandsIn(output).getFirst());
     }
 
     private Node foundPool() throws Exception {
@@ -106,7 +124,7 @@ class MembershipIT {
         start(
                 "w",
                 "worker --threads 1 --listen %s:0 --join %s%s"
-                        .formatted(network.address("w"), token("worker"), data("w")));
+                        .formatted(network.address("w"), token("worker", "c1"), data("w")));
         key =
                 finish("c1", "keys create --account olga --role operator" + data("c1"), 0)
                         .lines()
@@ -128,7 +146,7 @@ class MembershipIT {
         network.heal();
         assertThat(finish("c2", join + " --publish-from " + scratch.resolve("missing"), 2))
                 .contains("has left the pool again");
-        assertThat(isMember("c2")).isFalse();
+        assertThat(isMember("c2", "c1")).isFalse();
         requests.assertPoolWorks();
         Node second = startReady("c2", join);
         requests.assertPoolWorks();
@@ -136,7 +154,8 @@ class MembershipIT {
     }
 
     private Node joinThird(Requests requests) throws Exception {
-        String join = refused("c3", join("c3"), "its Raft address is 127.0.0.1:7312").getLast();
+        String join =
+                refused("c3", join("c3", "c1"), "its Raft address is 127.0.0.1:7312").getLast();
         firewall("c2", "c3");
         refused("c3", join, "c2 cannot reach this one");
         network.heal();
@@ -145,7 +164,7 @@ class MembershipIT {
                         () -> nodes.getLast().output().contains("checking the Raft connections"),
                         () -> nodes.getLast().output().contains("requesting membership"),
                         () -> hasLog("c3"),
-                        () -> isMember("c3"));
+                        () -> isMember("c3", "c1"));
         for (Callable<Boolean> step : steps) {
             Node joining = start("c3", join + " -v");
             // A kill may come late, in which case the next start skips steps.
@@ -166,8 +185,8 @@ class MembershipIT {
         }
     }
 
-    private boolean isMember(String host) {
-        return operator("c1", "coordinator status").contains(network.address(host) + ":7312");
+    private boolean isMember(String host, String member) {
+        return operator(member, "coordinator status").contains(network.address(host) + ":7312");
     }
 
     /** Replaces the firewall rules with one that blocks Raft connections in one direction. */
@@ -176,9 +195,14 @@ class MembershipIT {
         network.reject(from, to, 7312);
     }
 
-    private String join(String host) throws IOException {
+    private String join(String host, String member) throws IOException {
         return "coordinator join %s --id %s --join %s --listen %s%s"
-                .formatted(gateway("c1"), host, token("coordinator"), gateway(host), data(host));
+                .formatted(
+                        gateway(member),
+                        host,
+                        token("coordinator", member),
+                        gateway(host),
+                        data(host));
     }
 
     /** Runs a join that must change nothing, and returns the commands that it suggests. */
@@ -198,9 +222,10 @@ class MembershipIT {
                 .toList();
     }
 
-    private Path token(String role) throws IOException {
+    private Path token(String role, String member) throws IOException {
         return Files.writeString(
-                scratch.resolve(role + ".token"), operator("c1", "identity token --role " + role));
+                scratch.resolve(role + ".token"),
+                operator(member, "identity token --role " + role));
     }
 
     private String operator(String host, String command) {
@@ -274,8 +299,12 @@ class MembershipIT {
 
         /** Writes to the log, and waits for another chat. */
         void assertPoolWorks() {
-            int before = completed.get();
             operator(host, "keys create --account asha");
+            awaitChat();
+        }
+
+        void awaitChat() {
+            int before = completed.get();
             await().until(() -> completed.get() > before || loop.isDone());
             assertNoFailure();
         }
