@@ -168,12 +168,13 @@ final class StartupSteps {
         Policy configuredPolicy = options.policy();
         boolean newPool = log.state().ticketKeys().isEmpty();
         Policy policy = configuredPolicy == null && newPool ? Policy.DEFAULT : configuredPolicy;
+        // The key comes last, so that a pool is still new after a crash between the two entries.
+        if (policy != null && !Objects.equals(policy, log.state().policy())) {
+            propose(log, new SetPolicy(policy));
+        }
         if (!key.equals(log.state().ticketKeys().get(key.keyId()))) {
             withQuorum(
                     options, log, log.removed()::isDone, () -> propose(log, new AddTicketKey(key)));
-        }
-        if (policy != null && !Objects.equals(policy, log.state().policy())) {
-            propose(log, new SetPolicy(policy));
         }
     }
 
