@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator;
 
 import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.datafolder.DamagedDataException;
 import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.proto.files.DurableFiles;
@@ -61,14 +62,25 @@ final class DataDirectory implements AutoCloseable {
                 Identity identity = loadOrCreateIdentity(path, id, newIdentity);
                 DataDirectory directory = new DataDirectory(path, lockChannel, identity);
                 directory.installStagedLog(identity);
+                directory.requireLog();
                 return directory;
             } catch (IOException | CoordinatorException e) {
                 lockChannel.close();
                 throw e;
             }
+        } catch (DamagedDataException e) {
+            throw new CoordinatorException(String.valueOf(e.getMessage()), e);
         } catch (IOException e) {
             throw new CoordinatorException(
                     "the data directory %s cannot be used: %s".formatted(path, e), e);
+        }
+    }
+
+    /** A coordinator that has been a member would otherwise start again with an empty pool. */
+    private void requireLog() throws DamagedDataException {
+        if (LastKnownMembership.read(path).isPresent()
+                && Files.notExists(log().resolve(identity.groupId().toString()))) {
+            throw new DamagedDataException(path, "its Raft log is missing");
         }
     }
 

@@ -68,6 +68,11 @@ public record Identity(String id, UUID groupId, boolean joined) {
 
     private static CoordinatorException invalidDirectory(
             Path directory, @Nullable Exception cause) {
+        if (Files.isDirectory(directory.resolve("log")) && Files.isReadable(file(directory))) {
+            DamagedDataException damage =
+                    new DamagedDataException(file(directory), "it is not a coordinator's identity");
+            return new CoordinatorException(String.valueOf(damage.getMessage()), damage);
+        }
         return new CoordinatorException(
                 "%s is not a coordinator's data directory of this release: specify another directory"
                         .formatted(directory),

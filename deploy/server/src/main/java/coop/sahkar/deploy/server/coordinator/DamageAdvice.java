@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.server.coordinator;
 
 import coop.sahkar.base.datafolder.BackupFiles;
+import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.base.datafolder.DamagedDataException;
 import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.coordinator.LastKnownMembership;
@@ -26,11 +27,9 @@ final class DamageAdvice {
                 .noneMatch(DamagedDataException.class::isInstance)) {
             return message;
         }
-        String id = Identity.read(folder).map(Identity::id).orElse("coordinator");
-        List<String> peers =
-                RaftFolder.storedMembers(folder.resolve("log")).stream()
-                        .filter(member -> !member.equals(id))
-                        .toList();
+        List<String> members = RaftFolder.storedMembers(folder.resolve("log"));
+        String id = ownId(folder).orElse(members.size() == 1 ? members.getFirst() : "ID");
+        List<String> peers = members.stream().filter(member -> !member.equals(id)).toList();
         boolean alone =
                 peers.isEmpty()
                         && LastKnownMembership.read(folder)
@@ -40,6 +39,15 @@ final class DamageAdvice {
                 + ".\n"
                 + (alone ? "" : rejoin(id, peers, folder))
                 + restore(id, folder, backups);
+    }
+
+    /** Empty if the identity is the damaged file. */
+    private static Optional<String> ownId(Path folder) {
+        try {
+            return Identity.read(folder).map(Identity::id);
+        } catch (CoordinatorException _) {
+            return Optional.empty();
+        }
     }
 
     private static String rejoin(String id, List<String> peers, Path folder) {
