@@ -1,18 +1,19 @@
 package coop.sahkar.deploy.cli.admin;
 
+import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.AccountUsage;
-import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.UsageReply;
 import coop.sahkar.proto.v1.UsageRequest;
 import io.grpc.Status;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicBoolean;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 
@@ -39,7 +40,7 @@ public final class UsageCommand extends Subcommand {
 
     @Override
     public Integer call() {
-        List<AccountUsage> accounts = operator.call(UsageCommand::fetch);
+        List<AccountUsage> accounts = fetch();
         output.print(
                 out(),
                 () -> accounts.stream().map(UsageCommand::fields).toList(),
@@ -47,16 +48,27 @@ public final class UsageCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** A coordinator that cannot forward the call to the leader counts as unavailable. */
-    private static List<AccountUsage> fetch(AccountsBlockingStub stub) {
-        UsageReply reply = stub.usage(UsageRequest.getDefaultInstance());
-        if (!reply.getLeads()) {
-            throw Status.UNAVAILABLE
-                    .withDescription(
-                            "it cannot get the usage from the leader; 'sahkar coordinator status' shows the leader")
-                    .asRuntimeException();
+    /** Skips a coordinator that cannot forward the call, such as one of an older release. */
+    private List<AccountUsage> fetch() {
+        AtomicBoolean lacksLeader = new AtomicBoolean();
+        try {
+            return operator.call(stub -> {
+                UsageReply reply = stub.usage(UsageRequest.getDefaultInstance());
+                if (!reply.getLeads()) {
+                    lacksLeader.set(true);
+                    throw Status.UNAVAILABLE.asRuntimeException();
+                }
+                return reply.getAccountsList();
+            });
+        } catch (CommandFailure failure) {
+            if (lacksLeader.get() && failure.exitCode() == ExitCode.UNREACHABLE) {
+                throw new CommandFailure(
+                        ExitCode.FAILED,
+                        "The leader tracks usage, but cannot be reached; try again soon, or list it with --coordinator.",
+                        failure);
+            }
+            throw failure;
         }
-        return reply.getAccountsList();
     }
 
     private static Table table(List<AccountUsage> accounts) {
