@@ -211,10 +211,21 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.ticketKeyId = signer.publicKey().keyId();
         this.clusterMonitor = new ClusterMonitor(id, log, transport(), this::saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
-        this.peers = new CoordinatorPeers(id, log, identity, limits.passes(), statusView, time);
+        this.peers = createPeers();
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random, unixMillis, time);
         this.events = new PoolEventLoop(log, ledger.dashboard(), liveness, repairLog, time);
+    }
+
+    private CoordinatorPeers createPeers() {
+        return new CoordinatorPeers(
+                id,
+                log,
+                transport(),
+                () -> identity.authority().isPresent(),
+                limits.passes(),
+                statusView,
+                time);
     }
 
     private WorkerControlService createWorkerControl(

@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.base.PeriodicTask;
-import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.DescribePeerRequest;
 import coop.sahkar.proto.v1.ForwardingGrpc;
 import coop.sahkar.proto.v1.PeerDescription;
@@ -22,6 +22,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -41,7 +42,8 @@ public final class CoordinatorPeers implements AutoCloseable {
 
     private final String id;
     private final RatisLog log;
-    private final CoordinatorIdentity identity;
+    private final Transport transport;
+    private final BooleanSupplier hasCaKey;
     private final CoordinatorPasses passes;
     private final PoolStatusView status;
     private final Time time;
@@ -60,13 +62,15 @@ public final class CoordinatorPeers implements AutoCloseable {
     public CoordinatorPeers(
             String id,
             RatisLog log,
-            CoordinatorIdentity identity,
+            Transport transport,
+            BooleanSupplier hasCaKey,
             CoordinatorPasses passes,
             PoolStatusView status,
             Time time) {
         this.id = id;
         this.log = log;
-        this.identity = identity;
+        this.transport = transport;
+        this.hasCaKey = hasCaKey;
         this.passes = passes;
         this.status = status;
         this.time = time;
@@ -98,7 +102,7 @@ public final class CoordinatorPeers implements AutoCloseable {
         return status.counters()
                 .setCoordinatorId(id)
                 .setLeader(log.isLeader())
-                .setHasCaKey(identity.authority().isPresent())
+                .setHasCaKey(hasCaKey.getAsBoolean())
                 .setAppliedIndex(log.appliedIndex())
                 .build();
     }
@@ -183,7 +187,7 @@ public final class CoordinatorPeers implements AutoCloseable {
         return channels.computeIfAbsent(
                 address,
                 _ ->
-                        identity.transport()
+                        transport
                                 .to("dns:///" + address, PeerRule.COORDINATOR)
                                 .keepAliveTime(time.stretch(PING_SECONDS), TimeUnit.SECONDS)
                                 .keepAliveTimeout(time.stretch(PING_SECONDS), TimeUnit.SECONDS)
