@@ -186,7 +186,7 @@ public final class IdentityCommand extends Subcommand {
     private static String describePending(ShareCaKeyReply progress) {
         return progress.getHoldersCount() == 0
                 ? "Sharing is on, but no coordinator offers the CA key. Start and upgrade every coordinator. If the first one is lost, put your copy of tls/authority.pem in another's data folder, and restart that one."
-                : "Sharing is on, but the CA key has not reached %s. It is copied as soon as they run this release and can reach %s; see 'sahkar coordinator status' and their logs."
+                : "Sharing is on, but the CA key has not reached %s. It is copied as soon as they run this release and can reach %s; see their logs."
                         .formatted(
                                 String.join(", ", progress.getPendingList()),
                                 String.join(" or ", progress.getHoldersList()));

@@ -122,15 +122,17 @@ public enum FindingType {
     ONE_COORDINATOR(
             Scope.POOL,
             "The pool has one coordinator: if it fails, the pool stops",
-            "add two on other machines; sahkar coordinator join --help shows how"),
+            "add two on other machines; " + Advice.ADD_COORDINATOR.text()),
     SINGLE_FAILURE_LOSES_QUORUM(
             Scope.POOL,
             "The pool has two coordinators: if either fails, the other has no majority",
-            "add a third on another machine; sahkar coordinator join --help shows how"),
+            "add a third on another machine; " + Advice.ADD_COORDINATOR.text()),
     SINGLE_HOST(
             Scope.POOL,
             "Coordinators {coordinators} are all at {host}: if it fails, no majority remains",
-            "join a coordinator on another machine, then: sahkar coordinator remove {coordinator}"),
+            "join a coordinator on another machine, then: "
+                    + Advice.REMOVE_COORDINATOR.text()
+                    + " {coordinator}"),
     SINGLE_CA_KEY(
             Scope.POOL,
             "The CA key is only on {coordinators}: without it, no machine can join and no certificate is renewed",

@@ -27,6 +27,8 @@ public enum Advice {
               sahkar chat\
             """),
     START_COORDINATOR("start it ('sahkar coordinator')", "ask the pool's operator to start it"),
+    ADD_COORDINATOR("sahkar coordinator join --help shows how", "the pool's operator can do that"),
+    REMOVE_COORDINATOR("sahkar coordinator remove", "ask the pool's operator to remove"),
     START_HOME("start it ('sahkar home' on its PC)", "ask the pool's operator to start it"),
     OPEN_LOCAL_POOL(
             "stop it, and run 'sahkar home' there", "ask the pool's operator to open it to others"),
