@@ -10,9 +10,11 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
@@ -72,7 +74,8 @@ final class CrashRunner {
      *
      * @param program a class with a {@code main} that calls {@link FileSteps#arm}; its only
      *     argument is its working folder
-     * @return one state per change, and one for the end
+     * @return one state per change, and one before the first operation of each kind, including the
+     *     end
      */
     List<CrashState> run(Class<?> program) throws IOException, InterruptedException {
         Path folder = folder();
@@ -81,10 +84,11 @@ final class CrashRunner {
         try (BufferedReader stdout = process.inputReader(StandardCharsets.US_ASCII)) {
             String line = stdout.readLine();
             SortedMap<String, String> before = new TreeMap<>();
+            Set<String> operations = new HashSet<>();
             for (int step = 0; line != null && step < MAX_STEPS; step++) {
                 sendSignal(process, "STOP");
                 SortedMap<String, String> now = fingerprint(folder);
-                if (step == 0 || line.startsWith("end ") || !now.equals(before)) {
+                if (operations.add(line.split(" ", 2)[0]) || !now.equals(before)) {
                     Path copy = scratch.resolve("remains-" + step);
                     copy(folder, copy);
                     all.add(state(step, line, describeChange(before, now), copy));
