@@ -100,7 +100,8 @@
                                 <pathconvert property="jars" refid="maven.runtime.classpath" pathsep="${line.separator}">
                                     <chainedmapper>
                                         <flattenmapper/>
-                                        <regexpmapper from="^(.+?)-[0-9].*[.]jar$" to="\1"/>
+                                        <!-- Metrics are served as text; Prometheus's protobuf format would add 2 MB. -->
+                                        <regexpmapper from="^(?!prometheus-metrics-exposition-formats-)(.+?)-[0-9].*[.]jar$" to="\1"/>
                                     </chainedmapper>
                                 </pathconvert>
                                 <echo file="${project.basedir}/target/donor-jars.txt"

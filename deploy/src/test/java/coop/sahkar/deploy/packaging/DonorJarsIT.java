@@ -2,19 +2,27 @@ package coop.sahkar.deploy.packaging;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.common.io.CountingOutputStream;
 import coop.sahkar.base.Release;
 import coop.sahkar.coordinator.gateway.download.DonorFiles;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.donor.install.DonorInstallation;
+import io.micrometer.prometheusmetrics.PrometheusConfig;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
+import java.io.OutputStream;
+import java.net.URL;
+import java.net.URLClassLoader;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
 import java.util.regex.Pattern;
+import java.util.zip.GZIPOutputStream;
 import org.junit.jupiter.api.Test;
 
 /** What the build selects for a donor's installation, and what that code tells its user. */
@@ -25,12 +33,47 @@ public class DonorJarsIT {
                     "sahkar (%s)\\b(?! 1)"
                             .formatted(String.join("|", DonorInstallation.MISSING_COMMANDS)));
 
+    /** An installation stays under 100 MB; Java and llama.cpp take the rest. */
+    private static final long MAX_PROGRAM_BYTES = 63_500_000;
+
+    @Test
+    void theProgramFitsItsShareOfTheDownload() throws IOException {
+        CountingOutputStream compressed = new CountingOutputStream(OutputStream.nullOutputStream());
+        try (OutputStream out = new GZIPOutputStream(compressed)) {
+            for (Path file : DonorFiles.program(Distribution.folder()).values()) {
+                Files.copy(file, out);
+            }
+        }
+        assertThat(compressed.getCount()).isLessThan(MAX_PROGRAM_BYTES);
+    }
+
+    @Test
+    void metricsAreRenderedWithOnlyTheseJars() throws Exception {
+        List<URL> jars = new ArrayList<>();
+        for (Path file : DonorFiles.program(Distribution.folder()).values()) {
+            jars.add(file.toUri().toURL());
+        }
+        try (URLClassLoader donor =
+                new URLClassLoader(
+                        jars.toArray(URL[]::new), ClassLoader.getPlatformClassLoader())) {
+            Class<?> config = donor.loadClass(PrometheusConfig.class.getName());
+            Class<?> type = donor.loadClass(PrometheusMeterRegistry.class.getName());
+            Object registry =
+                    type.getConstructor(config).newInstance(config.getField("DEFAULT").get(null));
+            type.getMethod("counter", String.class, String[].class)
+                    .invoke(registry, "tokens", new String[0]);
+
+            assertThat((String) type.getMethod("scrape").invoke(registry))
+                    .contains("tokens_total 0");
+        }
+    }
+
     @Test
     void theListHasJarsThatAreLoadedIndirectlyAndNoServerLibrary() throws IOException {
         assertThat(DonorFiles.program(Distribution.folder()).keySet())
                 .map(jar -> jar.replaceAll("^lib/|-\\d.*", ""))
                 .contains("commons-lang3", "logback-classic", "jna-jpms", "llama")
-                .contains("prometheus-metrics-exposition-formats", "picocli", "sahkar-cli")
+                .contains("prometheus-metrics-exposition-textformats", "picocli", "sahkar-cli")
                 .noneMatch(jar ->
                         jar.matches(
                                 "(armeria|ratis|netty|sahkar-(coordinator|gateway|server|lab)).*"));
