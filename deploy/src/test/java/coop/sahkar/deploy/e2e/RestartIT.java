@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.e2e;
 
+import static coop.sahkar.proto.v1.ModelState.MODEL_STATE_UNAVAILABLE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -76,6 +77,8 @@ class RestartIT {
             pool().node("worker-" + i).kill();
         }
         await().until(() -> pool().present() == 0);
+        // The model counts as loading until a plan has found that no worker is left.
+        await().until(() -> pool().status().getModels(0).getState() == MODEL_STATE_UNAVAILABLE);
         assertThat(pool().fails("doctor")).contains("now   No worker serves layers");
         String usual = System.getenv().getOrDefault("SAHKAR_JAVA_OPTS", "");
         pool().withWorkers(
