@@ -1,9 +1,11 @@
 package coop.sahkar.coordinator.relay;
 
+import coop.sahkar.coordinator.state.rules.Transition;
+
 /** The relay's fixed limits. Its bandwidth limit comes from the policy. */
 final class RelayLimits {
-    /** Workers that one coordinator relays to. */
-    static final int MAX_WORKERS = 1024;
+    /** Every worker may need every coordinator's relay, and publishers use it too. */
+    static final int MAX_WORKERS = Transition.MAX_WORKERS + 1024;
 
     /** Includes calls that the worker has not accepted yet. */
     static final int MAX_TUNNELS_PER_WORKER = 256;

@@ -90,7 +90,9 @@ public final class RelayManager implements AutoCloseable {
         synchronized (this) {
             RelayedWorker worker = workers.get(workerId);
             if (worker == null) {
-                workers.values().removeIf(w -> isFull() && w.isEvictable());
+                if (isFull()) {
+                    workers.values().removeIf(RelayedWorker::isEvictable);
+                }
                 if (isFull()) {
                     return Optional.of(
                             Problem.of(

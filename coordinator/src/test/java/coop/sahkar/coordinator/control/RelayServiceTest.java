@@ -269,6 +269,22 @@ class RelayServiceTest {
     }
 
     @Test
+    void moreThanAThousandWorkersAreRelayed() {
+        RelayManager.CallChannel idle =
+                new RelayManager.CallChannel() {
+                    @Override
+                    public void announce(long callId) {}
+
+                    @Override
+                    public void close(Problem reason) {}
+                };
+
+        for (int i = 0; i < 1_100; i++) {
+            assertThat(relay.attach("donor-" + i, idle)).isEmpty();
+        }
+    }
+
+    @Test
     void aPublisherIsReachableOnlyForWorkersThatNeedItsModel() {
         String id = RelayEndpoint.publisherId(7);
         AttachStream stream = offer(id, "127.0.0.1:" + server.activeLocalPort());

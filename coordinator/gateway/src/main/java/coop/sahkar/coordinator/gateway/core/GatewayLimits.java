@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.core;
 
+import coop.sahkar.coordinator.state.rules.Transition;
+
 /** All limits of the gateway. Limits on wire messages are in the proto module's {@code Limits}. */
 public final class GatewayLimits {
     /** The size of a request that may have images; over HTTP, a larger one gets status 413. */
@@ -7,6 +9,9 @@ public final class GatewayLimits {
 
     /** The size of any other HTTP request body. */
     public static final int MAX_TEXT_REQUEST_BYTES = 8 * 1024 * 1024;
+
+    /** Memory that a request may hold without drawing on any budget. */
+    public static final int UNMETERED_REQUEST_BYTES = 32 * 1024;
 
     /** Memory that a request may hold without drawing on the budget for large requests. */
     public static final int SMALL_REQUEST_BYTES = 2 * 1024 * 1024;
@@ -74,8 +79,12 @@ public final class GatewayLimits {
     /** Bytes of all headers of a request. */
     public static final int MAX_HEADER_BYTES = 16 * 1024;
 
-    /** Open connections; further ones are closed on accept. */
-    public static final int MAX_CONNECTIONS = 10_000;
+    /** A worker's control stream, its relay calls, its tunnels and its repairs. */
+    private static final int CONNECTIONS_PER_WORKER = 4;
+
+    /** Open connections of clients and workers; further ones are closed on accept. */
+    public static final int MAX_CONNECTIONS =
+            10_000 + CONNECTIONS_PER_WORKER * Transition.MAX_WORKERS;
 
     /** Requests one HTTP/2 connection may have open. */
     public static final int MAX_STREAMS_PER_CONNECTION = 1_000;

@@ -13,11 +13,12 @@ import java.util.concurrent.Semaphore;
 import java.util.function.Supplier;
 
 /**
- * Bounds the heap that large requests take together. Thread-safe.
+ * Bounds the heap that requests take together. Thread-safe.
  *
  * <p>A request holds its body and its decoded images until its response ends, which can take
- * minutes, so one that finds no capacity is refused. Parsing a body and decoding an image need more
- * memory, but only briefly, so they wait for it.
+ * minutes, so one that finds no capacity is refused. Its first megabytes have a budget of their
+ * own, so that photos cannot crowd out text. Parsing a body and decoding an image need more memory,
+ * but only briefly, so they wait for it.
  */
 public final class RequestMemory {
     private static final AttributeKey<Reservation> RESERVATION =
@@ -29,7 +30,11 @@ public final class RequestMemory {
     /** Large requests may hold one in this many bytes of the heap. */
     private static final int HEAP_SHARE = 4;
 
-    private final Semaphore held;
+    /** The same for the part of each request up to {@link GatewayLimits#SMALL_REQUEST_BYTES}. */
+    private static final int SMALL_HEAP_SHARE = 3;
+
+    private final Semaphore small;
+    private final Semaphore large;
     private final Semaphore working = new Semaphore(GatewayLimits.MAX_WORKING_BYTES, true);
 
     /** Creates a budget that suits a heap of this size, and always admits the largest request. */
@@ -37,7 +42,13 @@ public final class RequestMemory {
         int largest =
                 BODY_COPIES * GatewayLimits.MAX_REQUEST_BYTES
                         + GatewayLimits.MAX_DECODED_IMAGE_BYTES;
-        held = new Semaphore(Math.clamp(heapBytes / HEAP_SHARE, largest, Integer.MAX_VALUE));
+        small =
+                new Semaphore(
+                        Math.clamp(
+                                heapBytes / SMALL_HEAP_SHARE,
+                                GatewayLimits.SMALL_REQUEST_BYTES,
+                                Integer.MAX_VALUE));
+        large = new Semaphore(Math.clamp(heapBytes / HEAP_SHARE, largest, Integer.MAX_VALUE));
     }
 
     /** Gives each request its {@link Reservation}. */
@@ -56,7 +67,8 @@ public final class RequestMemory {
     /** The memory of one request. */
     public final class Reservation {
         private long usedBytes;
-        private int heldBytes;
+        private int smallBytes;
+        private int largeBytes;
         private boolean closed;
 
         /**
@@ -78,15 +90,23 @@ public final class RequestMemory {
          */
         public synchronized void reserve(int bytes) {
             usedBytes += bytes;
-            int more = Math.clamp(usedBytes - GatewayLimits.SMALL_REQUEST_BYTES, 0, bytes);
-            if (closed || more == 0) {
-                return;
+            if (!closed) {
+                int metered =
+                        Math.clamp(usedBytes - GatewayLimits.UNMETERED_REQUEST_BYTES, 0, bytes);
+                int beyondSmall =
+                        Math.clamp(usedBytes - GatewayLimits.SMALL_REQUEST_BYTES, 0, bytes);
+                acquire(small, metered - beyondSmall);
+                smallBytes += metered - beyondSmall;
+                acquire(large, beyondSmall);
+                largeBytes += beyondSmall;
             }
-            if (!held.tryAcquire(more)) {
+        }
+
+        private void acquire(Semaphore budget, int bytes) {
+            if (!budget.tryAcquire(bytes)) {
                 close(); // at once, so that other bodies in transit can complete
                 throw new InvalidRequestException(Problems.tooManyLargeRequests());
             }
-            heldBytes += more;
         }
 
         /** Runs a task once its temporary memory is available; a very large one runs alone. */
@@ -105,8 +125,10 @@ public final class RequestMemory {
 
         private synchronized void close() {
             closed = true;
-            held.release(heldBytes);
-            heldBytes = 0;
+            small.release(smallBytes);
+            large.release(largeBytes);
+            smallBytes = 0;
+            largeBytes = 0;
         }
     }
 }

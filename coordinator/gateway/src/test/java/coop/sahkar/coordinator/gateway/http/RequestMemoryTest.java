@@ -22,6 +22,33 @@ class RequestMemoryTest {
     }
 
     @Test
+    void waitingPromptsFillTheirBudgetAndShortOnesStillPass() throws Exception {
+        int promptBytes = 200_000;
+        int metered = 2 * promptBytes - GatewayLimits.UNMETERED_REQUEST_BYTES;
+        ServiceRequestContext first = request();
+        RequestMemory.of(first).reserveBody(promptBytes);
+        for (int i = 1; i < 4L * BUDGET_BYTES / 3 / metered; i++) {
+            RequestMemory.of(request()).reserveBody(promptBytes);
+        }
+
+        RequestMemory.Reservation next = RequestMemory.of(request());
+        assertThatThrownBy(() -> next.reserveBody(promptBytes)).hasMessageContaining("try again");
+        for (int i = 0; i < 100; i++) {
+            RequestMemory.of(request()).reserve(GatewayLimits.UNMETERED_REQUEST_BYTES);
+        }
+
+        end(first);
+        RequestMemory.of(request()).reserveBody(promptBytes);
+    }
+
+    private static void end(ServiceRequestContext context) throws InterruptedException {
+        context.logBuilder().endRequest();
+        context.logBuilder().endResponse();
+        // The log's listeners run on the request's event loop.
+        context.eventLoop().submit(() -> {}).sync();
+    }
+
+    @Test
     void onlyLargeRequestsAreRefusedWhileOthersHoldTheBudget() throws Exception {
         ServiceRequestContext first = request();
         RequestMemory.of(first).reserve(GatewayLimits.SMALL_REQUEST_BYTES + BUDGET_BYTES);
@@ -30,10 +57,7 @@ class RequestMemoryTest {
         second.reserve(GatewayLimits.SMALL_REQUEST_BYTES);
         assertThatThrownBy(() -> second.reserve(1)).hasMessageContaining("try again");
 
-        first.logBuilder().endRequest();
-        first.logBuilder().endResponse();
-        // The log's listeners run on the request's event loop.
-        first.eventLoop().submit(() -> {}).sync();
+        end(first);
         RequestMemory.of(request()).reserve(BUDGET_BYTES);
     }
 }
