@@ -728,8 +728,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     @Override
     public boolean allWorkersHave(String model, Capability capability) {
         return log.state().modelsNamed(model).stream()
-                .flatMap(found -> liveness.holders(found.id()).values().stream())
-                .allMatch(worker -> worker.traits().has(capability));
+                .allMatch(found -> statusView.commonCapabilities(found).contains(capability));
     }
 
     @Override

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.audit;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.CheckBoard;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PacedScan;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
@@ -73,7 +74,7 @@ public final class AuditLoop implements AutoCloseable {
      */
     public void start(ProbeRunner probes, Consumer<String> onExcluded) {
         loop.start(() -> tick(probes), TICK_MILLIS);
-        checkLoop.start(() -> check(onExcluded), TICK_MILLIS);
+        checkLoop.start(new PacedScan(liveness, 1, () -> check(onExcluded)), TICK_MILLIS);
     }
 
     private void check(Consumer<String> onExcluded) {

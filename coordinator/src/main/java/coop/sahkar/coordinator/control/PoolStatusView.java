@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.liveness.DonorStatus;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ScanCache;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.placement.ContextLimits;
@@ -47,6 +48,7 @@ import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -62,7 +64,10 @@ import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
-/** Builds status snapshots for users from the replicated state and the workers' reports. */
+/**
+ * Builds status snapshots for users from the replicated state and the workers' reports. In a large
+ * pool, they may be one scan interval old; see {@link ScanCache}.
+ */
 public final class PoolStatusView {
     /** Omits the cause, which names workers: model lists are shown to visitors. */
     private static final String FAILING =
@@ -83,6 +88,10 @@ public final class PoolStatusView {
     private final Map<String, ModelFacts> facts = new ConcurrentHashMap<>();
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
     private final LoadTestResults loadTests;
+    private final ScanCache<String, PoolStatus> statuses;
+    private final ScanCache<String, List<ModelStatus>> modelLists;
+    private final ScanCache<String, ModelDefaultsStatus> modelDefaults;
+    private final ScanCache<String, Set<Capability>> commonCapabilities;
     private final ContextLimits sessionCapacity = new ContextLimits();
     private final ToLongFunction<String> relayedBytes;
     private volatile IntSupplier running = () -> 0;
@@ -127,6 +136,10 @@ public final class PoolStatusView {
         this.moves = moves;
         this.unixMillis = unixMillis;
         this.relayedBytes = relayedBytes;
+        this.statuses = new ScanCache<>(liveness);
+        this.modelLists = new ScanCache<>(liveness);
+        this.modelDefaults = new ScanCache<>(liveness);
+        this.commonCapabilities = new ScanCache<>(liveness);
     }
 
     /**
@@ -150,6 +163,10 @@ public final class PoolStatusView {
 
     /** Returns the status of the whole pool. */
     public PoolStatus status() {
+        return statuses.get(log.leaderId(), this::scanStatus);
+    }
+
+    private PoolStatus scanStatus() {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         PoolStatus.Builder status =
@@ -272,11 +289,28 @@ public final class PoolStatusView {
 
     /** Lists all models, ordered by id. */
     public List<ModelStatus> models() {
+        return modelLists.get(log.leaderId(), this::scanModels);
+    }
+
+    private List<ModelStatus> scanModels() {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         return state.models().values().stream()
                 .map(m -> modelStatus(state, m, availability(state, presence, m)))
                 .toList();
+    }
+
+    /** Returns the capabilities that all workers with layers of a model have. */
+    public Set<Capability> commonCapabilities(ModelRecord model) {
+        return commonCapabilities.get(
+                model.id(),
+                () -> {
+                    Set<Capability> common = EnumSet.allOf(Capability.class);
+                    liveness.holders(model.id())
+                            .values()
+                            .forEach(worker -> common.retainAll(worker.traits().capabilities()));
+                    return common;
+                });
     }
 
     /**
@@ -328,7 +362,7 @@ public final class PoolStatusView {
         ModelRecord model = state.models().get(modelId);
         return model == null
                 ? ModelDefaultsStatus.getDefaultInstance()
-                : defaults(state, liveness.snapshot(), model);
+                : modelDefaults.get(modelId, () -> defaults(state, liveness.snapshot(), model));
     }
 
     private ModelDefaultsStatus defaults(

@@ -26,8 +26,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Tracks worker leases and each worker's latest report. Soft state: a starting coordinator has none
  * and rebuilds it within one report interval, because every worker reports to every coordinator.
- * For one lease period after startup or after becoming leader, workers that have not reported yet
- * count as awaited, so that a restart or an election moves no shards.
+ * For one lease period, and longer in a large pool, after startup or after becoming leader, workers
+ * that have not reported yet count as awaited, so that a restart or an election moves no shards.
  *
  * <p>Time is passed in, in milliseconds of a monotonic clock. Thread-safe.
  */
@@ -48,6 +48,7 @@ public final class LeaseTable {
         long streamId;
         boolean open;
         boolean leaving;
+        boolean awaitsReport;
         ByteString tailKey = ByteString.EMPTY;
         long lastHeardMillis;
         long endedAtMillis;
@@ -87,12 +88,9 @@ public final class LeaseTable {
         this.timeoutFactor = timeoutFactor;
     }
 
-    /**
-     * Gives workers that have never reported a full lease period to attach. Called on becoming
-     * leader.
-     */
-    public synchronized void restartAwaitPeriod(long nowMillis) {
-        awaitStartMillis = nowMillis;
+    /** Awaits the workers that have never reported until one lease period after this time. */
+    public synchronized void restartAwaitPeriod(long startMillis) {
+        awaitStartMillis = startMillis;
     }
 
     /** Records a new control stream of a worker without capabilities. */
@@ -123,6 +121,14 @@ public final class LeaseTable {
         lease.prefetches = List.of();
         lease.reservations.clear();
         return lease.streamId;
+    }
+
+    /** Counts a worker as awaited until its next report, which shows its GPUs and its disk. */
+    public synchronized void awaitReport(String workerId, long streamId) {
+        Lease lease = currentLease(workerId, streamId);
+        if (lease != null) {
+            lease.awaitsReport = true;
+        }
     }
 
     /** Records the tail key that the worker on this stream has announced. */
@@ -185,6 +191,7 @@ public final class LeaseTable {
         }
         lease.lastHeardMillis = nowMillis;
         lease.generation = generation;
+        lease.awaitsReport = false;
         lease.reservations.onReport(nowMillis);
         return changed || lease.leaving;
     }
@@ -465,7 +472,7 @@ public final class LeaseTable {
         } else if (lease.leaving) {
             state = State.LEAVING;
         } else if (lease.open) {
-            state = State.CONNECTED;
+            state = lease.awaitsReport ? State.AWAITED : State.CONNECTED;
         } else if (nowMillis - lease.endedAtMillis < graceMillis) {
             state = State.DISCONNECTED;
         } else {

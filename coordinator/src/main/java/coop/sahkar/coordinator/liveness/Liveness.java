@@ -8,23 +8,30 @@ import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Capability;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Reports worker liveness by applying the current policy's timeouts to the lease table. */
 public final class Liveness {
     /** How long after its last report requests wait for an absent worker. */
     public static final long MAX_OUTAGE_MILLIS = 10 * 60_000;
 
+    /** A pool has reconnected once no more than this share of its workers with shards is absent. */
+    private static final double MAX_ABSENT_SHARE = 0.05;
+
     private final PoolView pool;
     private final LeaseTable leases;
     private final LongSupplier clockMillis;
     private final PlannedPrefetches prefetches = new PlannedPrefetches();
     private final CheckBoard checks = new CheckBoard();
+    private volatile Map<String, List<ShardKey>> outgoing = Map.of();
     private volatile WorkerStandings standings = new WorkerStandings(PoolState.EMPTY);
 
     /**
@@ -58,6 +65,13 @@ public final class Liveness {
                 modelId, policy.leaseMillis(), policy.detachGraceMillis(), clockMillis.getAsLong());
     }
 
+    /** Returns the status of these workers, by id. */
+    public SortedMap<String, WorkerPresence> of(Stream<String> workerIds) {
+        SortedMap<String, WorkerPresence> some = new TreeMap<>();
+        workerIds.forEach(id -> some.put(id, of(id)));
+        return some;
+    }
+
     /** Returns the status of one worker, registered or not. */
     public WorkerPresence of(String workerId) {
         Policy policy = pool.state().policy();
@@ -71,11 +85,9 @@ public final class Liveness {
     /** True if this coordinator has just started, and the worker cannot be routed to yet. */
     public boolean isReconnecting(String workerId) {
         WorkerPresence worker = of(workerId);
-        boolean usable =
-                worker.generation() > 0
-                        && (worker.reach() == WorkerPresence.Reach.DIRECT
-                                || worker.reach() == WorkerPresence.Reach.RELAYED);
-        return worker.state() == WorkerPresence.State.AWAITED
+        boolean usable = worker.generation() > 0 && worker.isReachable();
+        return (worker.state() == WorkerPresence.State.AWAITED
+                        && !pool.state().placement().of(workerId).isEmpty())
                 || (worker.isReporting()
                         && !usable
                         && leases.isAwaitPeriod(
@@ -101,6 +113,43 @@ public final class Liveness {
                 .filter(Absence::silent)
                 .flatMap(absence -> absence.modelIds().stream())
                 .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    PoolState state() {
+        return pool.state();
+    }
+
+    public PoolScale scale() {
+        return PoolScale.of(pool.state());
+    }
+
+    /** Gives the workers that have not contacted this coordinator yet the time to do so. */
+    public void awaitWorkers() {
+        leases.restartAwaitPeriod(clockMillis() + scale().reconnectMillis());
+    }
+
+    /**
+     * True while a large pool reconnects. Its reports are then too incomplete to plan by, and
+     * planning would take CPU time from the handshakes.
+     */
+    public boolean isPoolReconnecting() {
+        PoolState state = pool.state();
+        if (!scale().isLarge()
+                || !leases.isAwaitPeriod(state.policy().leaseMillis(), clockMillis())) {
+            return false;
+        }
+        Set<String> assigned = state.placement().assignments().keySet();
+        long absent = assigned.stream().filter(id -> !of(id).isReporting()).count();
+        return absent > MAX_ABSENT_SHARE * assigned.size();
+    }
+
+    /** Sets the shards, by worker id, that placement removes as soon as no session uses them. */
+    public void setOutgoing(Map<String, List<ShardKey>> shards) {
+        outgoing = shards;
+    }
+
+    public boolean isOutgoing(String workerId, ShardKey shard) {
+        return outgoing.getOrDefault(workerId, List.of()).contains(shard);
     }
 
     public LeaseTable leases() {
@@ -163,17 +212,25 @@ public final class Liveness {
     }
 
     /**
-     * Returns the ids of those of the workers that must get no layers: the excluded ones, and those
-     * on probation.
+     * Returns the ids of those of the workers that must get no layers: the excluded ones, those on
+     * probation, and unreachable newcomers.
      */
     public Set<String> barred(PoolState state, Collection<WorkerPresence> workers) {
         return workers.stream()
                 .filter(worker ->
                         state.members().excluded().containsKey(worker.workerId())
                                 || standings(state).refusal(worker.workerId()).isPresent()
-                                || isOnProbation(state, worker))
+                                || isOnProbation(state, worker)
+                                || isUnreachableNewcomer(state, worker))
                 .map(WorkerPresence::workerId)
                 .collect(Collectors.toSet());
+    }
+
+    /** A small pool may need the worker, so it downloads while the status asks for its repair. */
+    private boolean isUnreachableNewcomer(PoolState state, WorkerPresence worker) {
+        return scale().isLarge()
+                && !worker.isReachable()
+                && state.placement().of(worker.workerId()).isEmpty();
     }
 
     /** Returns the current time on the lease clock. */

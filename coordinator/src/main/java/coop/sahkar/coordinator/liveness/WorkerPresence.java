@@ -46,8 +46,8 @@ public record WorkerPresence(
          */
         DISCONNECTED,
         /**
-         * It has not yet contacted this coordinator, which just started or became leader; it keeps
-         * its assignment.
+         * It has not yet reported to this coordinator, which just started or became leader, or to
+         * which it just attached; it keeps its assignment.
          */
         AWAITED,
         /**
@@ -129,6 +129,11 @@ public record WorkerPresence(
     /** True if the worker is connected, so that its shard list comes from its own reports. */
     public boolean isReporting() {
         return state == State.CONNECTED || state == State.LEAVING;
+    }
+
+    /** True if other workers can connect to it, directly or through the relay. */
+    public boolean isReachable() {
+        return reach == Reach.DIRECT || reach == Reach.RELAYED;
     }
 
     /** True if it can serve several stages of a route whose workers all support that. */

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.coordinator.liveness.LeaseTable.Absence;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.PoolState;
 import java.util.HashMap;
 import java.util.List;
@@ -69,7 +68,7 @@ final class AbsentWorkers {
      * the coordinator, that is every worker, and none has a known absence.
      */
     private boolean isConnecting(WorkerPresence worker, long nowMillis) {
-        return (worker.reach() == Reach.TESTING || worker.reach() == Reach.UNREACHABLE)
+        return !worker.isReachable()
                 && liveness.leases().attachedAfter(worker.workerId(), nowMillis - RETURN_MILLIS);
     }
 }

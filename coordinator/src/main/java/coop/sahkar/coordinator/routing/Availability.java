@@ -95,8 +95,7 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
     }
 
     private static boolean isUnreachable(WorkerPresence worker, ModelRecord model) {
-        return (worker.reach() == WorkerPresence.Reach.UNREACHABLE
-                        || worker.reach() == WorkerPresence.Reach.TESTING)
+        return !worker.isReachable()
                 && worker.shards().stream().anyMatch(shard -> shard.modelId().equals(model.id()));
     }
 

@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -43,8 +42,7 @@ final class StageOffers {
             ShardStatus.Phase phase) {
         List<StageOffer> offers = new ArrayList<>();
         for (WorkerPresence status : presence.values()) {
-            if (status.reach() == Reach.TESTING
-                    || status.reach() == Reach.UNREACHABLE
+            if (!status.isReachable()
                     || state.members().excluded().containsKey(status.workerId())) {
                 continue;
             }
