@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.liveness.CheckBoard;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.PlannedPrefetches;
-import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -34,12 +33,6 @@ import org.jspecify.annotations.Nullable;
  * fetch them from. Pure; not thread-safe.
  */
 final class AssignmentBuilder {
-    /**
-     * The maximum number of peer sources per shard or draft model, in addition to the published
-     * sources.
-     */
-    private static final int MAX_PEERS = 8;
-
     private static final String PEER_SCHEME = "sahkar://";
 
     private final PoolState state;
@@ -253,7 +246,7 @@ final class AssignmentBuilder {
                         .addAllSources(publishedSources.apply(workerId, model))
                         .setKvCells(shard.kvCells())
                         .setMtp(model.footprint().hasMtp(shard.span()));
-        if (self == null || !holds(self, model.id(), shard.span(), true)) {
+        if (self == null || !serves(self, model.id(), shard.span())) {
             assigned.addAllSources(peerSources(workerId, model.id(), shard.span()));
         }
         ModelRecord draft = state.models().get(model.draftModelId());
@@ -271,17 +264,9 @@ final class AssignmentBuilder {
         return assigned.build();
     }
 
-    /**
-     * Returns the source URLs of workers that hold tensors of a span, directly reachable ones
-     * first.
-     */
     private List<String> peerSources(String workerId, String modelId, Span span) {
-        return Stream.of(Reach.DIRECT, Reach.RELAYED)
-                .flatMap(reach ->
-                        holders().of(modelId).stream().filter(peer -> peer.reach() == reach))
-                .filter(peer -> !peer.workerId().equals(workerId))
-                .filter(peer -> holds(peer, modelId, span, false))
-                .limit(MAX_PEERS)
+        return PeerSources.choose(workerId, new HeldShard(modelId, span), holders().of(modelId))
+                .stream()
                 .map(this::sourceUrl)
                 .toList();
     }
@@ -328,21 +313,12 @@ final class AssignmentBuilder {
                                 && shard.draft().modelId().equals(draftId));
     }
 
-    private static boolean holds(
-            WorkerPresence worker, String modelId, Span span, boolean servesExactSpan) {
-        for (ShardStatus shard : worker.shards()) {
-            boolean matches =
-                    servesExactSpan ? shard.span().equals(span) : shard.span().overlaps(span);
-            if (shard.serving() && shard.modelId().equals(modelId) && matches) {
-                return true;
-            }
-        }
-        return !servesExactSpan && hasOnDisk(worker, modelId, span);
-    }
-
-    private static boolean hasOnDisk(WorkerPresence worker, String modelId, Span span) {
-        return worker.onDisk().stream()
-                .anyMatch(held -> held.modelId().equals(modelId) && held.span().overlaps(span));
+    private static boolean serves(WorkerPresence worker, String modelId, Span span) {
+        return worker.shards().stream()
+                .anyMatch(shard ->
+                        shard.serving()
+                                && shard.modelId().equals(modelId)
+                                && shard.span().equals(span));
     }
 
     static List<TicketKey> ticketKeys(PoolState state) {

@@ -20,6 +20,7 @@ import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.util.Optional;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -115,7 +116,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         String target = dial.getTargetId();
         if (!dial.hasTicket()) {
             AssignmentBuilder assignments =
-                    new AssignmentBuilder(pool.state(), liveness.snapshot())
+                    new AssignmentBuilder(pool.state(), liveness.of(Stream.of(caller, target)))
                             .prefetching(liveness.prefetches().get())
                             .checking(liveness.checks());
             boolean isShardSource =

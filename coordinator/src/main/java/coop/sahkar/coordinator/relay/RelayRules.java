@@ -8,7 +8,7 @@ import java.util.Optional;
 
 /**
  * Authorizes relay connections: between two workers of one session, or from a worker to a worker or
- * publisher that it was told to download tensors from, and no others. Pure.
+ * publisher that has tensors which it was told to download, and no others. Pure.
  *
  * <p>The ticket is checked when a connection opens. Later sessions of the same two workers share
  * the connection, as they would a direct link, and the called worker checks each message against
