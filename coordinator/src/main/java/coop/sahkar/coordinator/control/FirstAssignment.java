@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.placement.PlacementController;
 
 /**
@@ -12,7 +13,15 @@ public final class FirstAssignment {
     /** Enough time to plan and adopt a placement. */
     public static final int DELAY_MILLIS = 2 * PlacementController.MAX_DEBOUNCE_MILLIS;
 
+    /** The scans from a worker's first report to the placement that includes it, with a margin. */
+    private static final int SCANS = 4;
+
     private FirstAssignment() {}
+
+    /** Returns how much longer the delay is in a large pool. */
+    static long extraMillis(PoolScale scale) {
+        return SCANS * scale.scanMillis();
+    }
 
     /**
      * Returns whether a first assignment should be delayed.

@@ -201,6 +201,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         synchronized (leases()) { // no snapshot may show an endpoint before it is checked
             lease = leases().attached(id, traits, admittedAtMillis);
             leases().setProbedReach(id, lease, Reach.TESTING);
+            // The planner's debounce covers this moment only in a pool that can settle.
+            if (service.liveness().scale().isLarge()) {
+                leases().awaitReport(id, lease);
+            }
         }
         leases().setTailKey(id, lease, tailKey);
         clockSentAtMillis = admittedAtMillis;
@@ -375,7 +379,11 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     synchronized void sendAssignment(Assignment assignment) {
         long sinceAdmissionMillis = service.liveness().clockMillis() - admittedAtMillis;
         boolean empty = assignment.getShardsCount() == 0;
-        if (sentAssignment == null && FirstAssignment.shouldDelay(empty, sinceAdmissionMillis)) {
+        if (sentAssignment == null
+                && FirstAssignment.shouldDelay(
+                        empty,
+                        sinceAdmissionMillis
+                                - FirstAssignment.extraMillis(service.liveness().scale()))) {
             return;
         }
         if (phase == Phase.ADMITTED && !assignment.equals(sentAssignment)) {

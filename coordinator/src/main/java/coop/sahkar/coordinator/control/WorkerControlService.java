@@ -4,6 +4,8 @@ import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PacedScan;
+import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.relay.RelayTokens;
@@ -76,6 +78,9 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
 
     private static final long NOTICE_INTERVAL_MILLIS = 3_000;
 
+    /** Notices need a whole status, so a large pool sends them once in this many scan intervals. */
+    private static final int NOTICE_SCANS = 5;
+
     private final String coordinatorId;
     private final GatewayAddresses coordinators;
     private final ModelSources sources;
@@ -104,8 +109,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
 
     private volatile @Nullable Function<String, Command> revocation;
     private volatile Set<String> removedModels = Set.of();
-    private long round;
-    private long roundStartMillis;
+    private volatile long sentAtMillis;
 
     /**
      * Creates the service.
@@ -140,6 +144,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         this.time = time;
         this.prober = new ReachabilityProber(transport, time);
         this.placeable = placeable;
+        this.sentAtMillis = liveness.clockMillis();
         this.sender = time.newScheduler("sahkar-assignments");
         log.onChange(this::requestSend);
         liveness.prefetches().onChange(this::requestSend);
@@ -168,7 +173,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         revocation = revocations;
         var _ =
                 sender.scheduleWithFixedDelay(
-                        () -> sendNotices(status),
+                        new PacedScan(liveness, NOTICE_SCANS, () -> sendNotices(status)),
                         NOTICE_INTERVAL_MILLIS,
                         NOTICE_INTERVAL_MILLIS,
                         TimeUnit.MILLISECONDS);
@@ -405,7 +410,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         try {
             var _ =
                     sender.schedule(
-                            this::requestSend, FirstAssignment.DELAY_MILLIS, TimeUnit.MILLISECONDS);
+                            this::requestSend,
+                            FirstAssignment.DELAY_MILLIS
+                                    + FirstAssignment.extraMillis(liveness.scale()),
+                            TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             LOG.debug("not sending assignments: the coordinator is shutting down");
         }
@@ -418,7 +426,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 .setCoordinatorId(coordinatorId)
                 .setUnixMillis(unixMillis())
                 .setVerifiedOwner(state.verifiedOwner(workerId).orElse(""))
-                .setReportIntervalMillis(state.policy().reportIntervalMillis())
+                .setReportIntervalMillis(PoolScale.of(state).reportMillis(state.policy()))
                 .setLeaseMillis(
                         Math.clamp(
                                 time.stretch(state.policy().leaseMillis()), 0, Integer.MAX_VALUE))
@@ -440,7 +448,12 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     public void requestSend() {
         if (sendPending.compareAndSet(false, true)) {
             try {
-                sender.execute(this::sendAll);
+                long delay = sentAtMillis + liveness.scale().scanMillis() - liveness.clockMillis();
+                if (delay > 0) {
+                    var _ = sender.schedule(this::sendAll, delay, TimeUnit.MILLISECONDS);
+                } else {
+                    sender.execute(this::sendAll);
+                }
             } catch (RejectedExecutionException e) {
                 LOG.debug("not sending assignments: the coordinator is shutting down");
             }
@@ -463,6 +476,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     }
 
     private void sendAll() {
+        sentAtMillis = liveness.clockMillis();
         sendPending.set(false);
         List<WorkerConnection> connections = connections();
         Map<String, PeerOrigin> origins = new HashMap<>();
@@ -471,7 +485,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
         LatencyProbePlan plan =
                 new LatencyProbePlan(state, presence, latencies, liveness.clockMillis());
-        long measureRound = currentRound();
+        // By the wall clock, so that all coordinators name the same peers.
+        long measureRound = unixMillis() / LatencyProbePlan.INTERVAL_MILLIS;
         Map<String, Long> republished = republications.observe(state, unixMillis());
         SortedSet<Long> revoked = new TreeSet<>(state.members().revoked().keySet());
 
@@ -502,11 +517,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                             : assignment);
             connection.sendCoordinators(coordinatorsFor(connection.origin()));
             connection.sendClock();
-            connection.sendMeasurePeers(
-                    LatencyAdapter.of(
-                            state,
-                            presence,
-                            plan.peers(id, connection.wantsDirectLinks(), measureRound)));
+            List<String> peers = plan.peers(id, connection.wantsDirectLinks(), measureRound);
+            connection.sendMeasurePeers(LatencyAdapter.of(state, presence, peers));
         }
     }
 
@@ -516,7 +528,6 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return name.isEmpty() ? coordinators.own() : name;
     }
 
-    /** The status of a large pool is costly, so this runs on its own, slower schedule. */
     private void sendNotices(Supplier<PoolStatus> status) {
         List<WorkerConnection> connections = connections();
         PoolState state = log.state();
@@ -565,16 +576,6 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                                                         : ", another machine of this account",
                                                 exclusion.reason()))));
         return refusal.isPresent();
-    }
-
-    /** Returns the current latency measurement round. Confined to the sender thread. */
-    private long currentRound() {
-        long now = liveness.clockMillis();
-        if (now - roundStartMillis >= LatencyProbePlan.INTERVAL_MILLIS) {
-            roundStartMillis = now;
-            round++;
-        }
-        return round;
     }
 
     @Override

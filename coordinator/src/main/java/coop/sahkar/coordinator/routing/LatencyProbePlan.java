@@ -1,27 +1,35 @@
 package coop.sahkar.coordinator.routing;
 
+import com.google.common.collect.Iterables;
+import com.google.common.hash.Hashing;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Limits;
 import java.util.ArrayList;
-import java.util.Collection;
-import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
 import java.util.SortedMap;
-import java.util.SortedSet;
 import java.util.TreeMap;
-import java.util.TreeSet;
+import java.util.stream.Stream;
 
 /**
  * Chooses the peers whose latency each worker should measure: those that could be the next stage
  * after one of its own, and for a tail the heads. If there are too many, half are the nearest known
  * peers and half rotate each round, so that the worker eventually finds the nearest ones. A worker
  * that takes part in direct links also gets relayed peers and, in a small pool, all others while it
- * has no shards or the pool has requests, so that the planner can order a new chain. Pure.
+ * has no shards or the pool has requests, so that the planner can order a new chain.
+ *
+ * <p>The search for a direct link to a relayed peer costs the coordinator up to 14 TLS handshakes.
+ * In a larger pool, a worker therefore gets only a few, which rotate slowly; it also searches for
+ * each link that a session uses. Peers lie on a hash ring, so that an arrival or a departure
+ * changes few lists. Pure.
  */
 public final class LatencyProbePlan {
     /** The interval between a worker's measurement rounds. */
@@ -30,10 +38,17 @@ public final class LatencyProbePlan {
     /** In a larger pool, a worker measures only the peers of its own shards. */
     private static final int MAX_ORDERED_WORKERS = 16;
 
-    private static final int NEAREST_PEERS = Limits.MAX_MEASURED_PEERS / 2;
+    static final int MAX_IDLE_RELAYED_PEERS = 6;
 
-    private final SortedMap<String, SortedMap<Integer, SortedSet<String>>> workersByFirstBlock =
-            new TreeMap<>();
+    /** The rounds after which relayed peers rotate: six hours. */
+    static final int RELAYED_ROUNDS = 6 * 60 * 60_000 / INTERVAL_MILLIS;
+
+    /** The serving shards that begin at one layer of a model, and whose workers have one reach. */
+    private record Stage(String modelId, int firstLayer, Reach reach) {}
+
+    /** The workers of each stage, by their hashes. */
+    private final Map<Stage, NavigableMap<Long, String>> rings = new LinkedHashMap<>();
+
     private final PoolState state;
     private final SortedMap<String, WorkerPresence> presence;
     private final LatencyTable latencies;
@@ -56,10 +71,9 @@ public final class LatencyProbePlan {
         for (WorkerPresence worker : presence.values()) {
             for (ShardStatus shard : worker.shards()) {
                 if (shard.serving()) {
-                    workersByFirstBlock
-                            .computeIfAbsent(shard.modelId(), _ -> new TreeMap<>())
-                            .computeIfAbsent(shard.span().first(), _ -> new TreeSet<>())
-                            .add(worker.workerId());
+                    Stage stage = new Stage(shard.modelId(), shard.span().first(), worker.reach());
+                    rings.computeIfAbsent(stage, _ -> new TreeMap<>())
+                            .put(hash(worker.workerId()), worker.workerId());
                 }
             }
         }
@@ -85,65 +99,72 @@ public final class LatencyProbePlan {
      * @param round selects the rotating subset if there are too many
      */
     public List<String> peers(String workerId, boolean directLinks, long round) {
-        SortedSet<String> candidates = candidates(workerId, directLinks);
-        candidates.removeIf(id -> {
-            WorkerPresence peer = presence.get(id);
-            return peer == null
-                    || !peer.isReporting()
-                    || !(peer.reach() == WorkerPresence.Reach.DIRECT
-                            || (directLinks && peer.reach() == WorkerPresence.Reach.RELAYED));
-        });
-        if (candidates.size() <= Limits.MAX_MEASURED_PEERS) {
-            return List.copyOf(candidates);
-        }
-        SortedMap<String, Integer> known = latencies.of(workerId, nowMillis);
-        SortedSet<String> chosen = new TreeSet<>();
-        chosen.addAll(
-                candidates.stream()
-                        .filter(id -> known.getOrDefault(id, LatencyTable.UNREACHABLE) > 0)
-                        .sorted(
-                                Comparator.<String>comparingInt(id -> known.getOrDefault(id, 0))
-                                        .thenComparing(id -> id))
-                        .limit(NEAREST_PEERS)
-                        .toList());
-        List<String> others = new ArrayList<>(candidates);
-        others.sort(
-                Comparator.<String>comparingLong(id -> StageCost.noise(workerId + id, round))
-                        .thenComparing(id -> id));
-        for (String other : others) {
-            if (chosen.size() < Limits.MAX_MEASURED_PEERS) {
-                chosen.add(other);
-            }
-        }
-        return List.copyOf(chosen);
-    }
-
-    private SortedSet<String> candidates(String workerId, boolean directLinks) {
-        SortedSet<String> candidates = new TreeSet<>();
         WorkerPresence worker = presence.get(workerId);
         if (worker == null) {
-            return candidates;
+            return List.of();
         }
-        if (directLinks
-                && (worker.shards().isEmpty() || hasServedTurns)
-                && presence.size() <= MAX_ORDERED_WORKERS) {
-            candidates.addAll(presence.keySet());
+        boolean small = presence.size() <= MAX_ORDERED_WORKERS;
+        if (small && directLinks && (worker.shards().isEmpty() || hasServedTurns)) {
+            return presence.values().stream()
+                    .filter(peer -> peer.isReporting() && peer.isReachable())
+                    .map(WorkerPresence::workerId)
+                    .filter(id -> !id.equals(workerId))
+                    .toList();
         }
+        // The offset keeps the workers from rotating at the same moment.
+        long slowRound = Math.floorDiv(round + (int) hash(workerId), RELAYED_ROUNDS);
+        int maxRelayed = small ? MAX_ORDERED_WORKERS : MAX_IDLE_RELAYED_PEERS;
+        return Stream.concat(
+                        neighbours(worker, Reach.RELAYED, directLinks ? maxRelayed : 0, slowRound),
+                        neighbours(worker, Reach.DIRECT, Limits.MAX_MEASURED_PEERS, round))
+                .limit(Limits.MAX_MEASURED_PEERS)
+                .sorted()
+                .toList();
+    }
+
+    /** Returns possible next stages: the nearest known ones, and then those of this round. */
+    private Stream<String> neighbours(WorkerPresence worker, Reach reach, int max, long round) {
+        List<NavigableMap<Long, String>> next = nextStages(worker, reach);
+        if (next.isEmpty()) {
+            return Stream.empty();
+        }
+        Stream<String> nearest =
+                latencies.of(worker.workerId(), nowMillis).entrySet().stream()
+                        .filter(known -> known.getValue() != LatencyTable.UNREACHABLE)
+                        .sorted(Map.Entry.comparingByValue())
+                        .map(Map.Entry::getKey)
+                        .filter(id -> next.stream().anyMatch(ring -> ring.containsKey(hash(id))))
+                        .limit(max / 2);
+        long start = hash(worker.workerId() + "/" + round);
+        SortedMap<Long, String> following = new TreeMap<>(Long::compareUnsigned);
+        for (NavigableMap<Long, String> ring : next) {
+            Iterables.limit(
+                            Iterables.concat(ring.tailMap(start).entrySet(), ring.entrySet()),
+                            max + 1)
+                    .forEach(peer -> following.put(peer.getKey() - start, peer.getValue()));
+        }
+        return Stream.concat(nearest, following.values().stream())
+                .filter(id -> !id.equals(worker.workerId()))
+                .distinct()
+                .limit(max);
+    }
+
+    private List<NavigableMap<Long, String>> nextStages(WorkerPresence worker, Reach reach) {
+        List<NavigableMap<Long, String>> next = new ArrayList<>();
         for (ShardStatus shard : worker.shards()) {
             ModelRecord model = state.models().get(shard.modelId());
             if (shard.serving() && model != null) {
-                boolean tail = shard.span().end() == model.manifest().blockCount();
-                candidates.addAll(
-                        workersStartingAt(shard.modelId(), tail ? 0 : shard.span().end()));
+                int layer = shard.span().end() % model.manifest().blockCount();
+                NavigableMap<Long, String> ring = rings.get(new Stage(model.id(), layer, reach));
+                if (ring != null) {
+                    next.add(ring);
+                }
             }
         }
-        candidates.remove(workerId);
-        return candidates;
+        return next;
     }
 
-    private Collection<String> workersStartingAt(String modelId, int block) {
-        SortedMap<Integer, SortedSet<String>> spans = workersByFirstBlock.get(modelId);
-        SortedSet<String> workers = spans == null ? null : spans.get(block);
-        return workers == null ? List.of() : workers;
+    private static long hash(String text) {
+        return Hashing.murmur3_128().hashUnencodedChars(text).asLong();
     }
 }

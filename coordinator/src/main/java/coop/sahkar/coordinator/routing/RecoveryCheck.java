@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
+import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
@@ -39,7 +40,8 @@ final class RecoveryCheck {
         if (!shortfall.isEmpty()) {
             return false;
         }
-        long maxSilenceMillis = (long) MAX_MISSED_REPORTS * state.policy().reportIntervalMillis();
+        long maxSilenceMillis =
+                (long) MAX_MISSED_REPORTS * PoolScale.of(state).reportMillis(state.policy());
         for (Map.Entry<String, List<AssignedShard>> assigned :
                 state.placement().assignments().entrySet()) {
             List<AssignedShard> shards =

@@ -58,21 +58,7 @@ class LatencyProbePlanTest {
     void relayedPeersAreListedOnlyForDirectLinks() {
         serve("head", 0, 2);
         serve("tail", 2, 6);
-        presence.computeIfPresent(
-                "tail",
-                (id, tail) ->
-                        WorkerPresenceFixture.of(
-                                id,
-                                State.CONNECTED,
-                                1,
-                                tail.shards(),
-                                1,
-                                Map.of(),
-                                WorkerPresence.Reach.RELAYED,
-                                "relay://c:1/tail",
-                                false,
-                                List.of(),
-                                0));
+        relay("tail");
         assertThat(peers("head", 0)).isEmpty();
         assertThat(new LatencyProbePlan(PUBLISHED, presence, latencies, 1).peers("head", true, 0))
                 .containsExactly("tail");
@@ -99,6 +85,47 @@ class LatencyProbePlanTest {
         }
         assertThat(tried).hasSizeGreaterThan(180);
         assertThat(peers("head", 3)).as("the same round").isEqualTo(peers("head", 3));
+    }
+
+    @Test
+    void inALargePoolOnlyAFewRelayedPeersAreListed() {
+        serve("head", 0, 2);
+        for (int i = 100; i < 300; i++) {
+            serve("t" + i, 2, 6);
+            relay("t" + i);
+        }
+        LatencyProbePlan plan = new LatencyProbePlan(PUBLISHED, presence, latencies, 1);
+        TreeSet<String> tried = new TreeSet<>();
+        for (int round = 0; round < LatencyProbePlan.RELAYED_ROUNDS; round += 10) {
+            tried.addAll(plan.peers("head", true, round));
+        }
+        assertThat(tried).as("one rotation").hasSizeBetween(7, 12);
+
+        List<String> idle = plan.peers("head", true, 0);
+        assertThat(idle).hasSize(LatencyProbePlan.MAX_IDLE_RELAYED_PEERS);
+
+        presence.keySet().removeIf(id -> id.startsWith("t1") && !idle.contains(id));
+        assertThat(new LatencyProbePlan(PUBLISHED, presence, latencies, 1).peers("head", true, 0))
+                .as("after others have left")
+                .isEqualTo(idle);
+    }
+
+    private void relay(String worker) {
+        presence.computeIfPresent(
+                worker,
+                (id, direct) ->
+                        WorkerPresenceFixture.of(
+                                id,
+                                State.CONNECTED,
+                                1,
+                                direct.shards(),
+                                1,
+                                Map.of(),
+                                WorkerPresence.Reach.RELAYED,
+                                "relay://c:1/" + id,
+                                false,
+                                List.of(),
+                                0));
     }
 
     private List<String> peers(String worker, long round) {
