@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.placement.PlanModel.Absence;
 import coop.sahkar.coordinator.placement.WaitStarts.Kind;
 import java.util.ArrayList;
@@ -9,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Gives a worker that has just gone the time of a reboot to return, before others download or
@@ -86,6 +88,13 @@ final class AbsenceGrace {
 
     private final SequencedMap<String, Departure> departures = new LinkedHashMap<>();
 
+    /**
+     * A coordinator that starts in a large pool knows neither its recent departures nor its
+     * latencies and speeds. Until this time, it assumes a recent absence for every model. Null
+     * before the first snapshot.
+     */
+    private @Nullable Long uninformedUntilMillis;
+
     AbsenceGrace(WaitStarts starts) {
         this.starts = starts;
     }
@@ -98,6 +107,11 @@ final class AbsenceGrace {
     /** Returns the input with each model's absence. */
     PlanInput apply(PlanInput input, PlacementSnapshot snapshot) {
         long now = snapshot.unixMillis();
+        if (uninformedUntilMillis == null) {
+            boolean running = input.current().generation() > 0;
+            uninformedUntilMillis =
+                    running && PoolScale.of(snapshot.state()).isLarge() ? now + MAX_MILLIS : 0;
+        }
         if (!input.workers().equals(seenWorkers) || !input.leaving().equals(seenLeaving)) {
             observe(input, snapshot);
         }
@@ -128,8 +142,12 @@ final class AbsenceGrace {
                         outage ? starts.start(Kind.OUTAGE, model.id(), now) + OUTAGE_MILLIS : 0;
                 deadlines.put(model.id(), deadlinesOf(model, holders, input, now, outageEnd));
             }
+            Absence absence = deadlines.getOrDefault(model.id(), Deadlines.NONE).at(now);
             models.add(
-                    model.withAbsence(deadlines.getOrDefault(model.id(), Deadlines.NONE).at(now)));
+                    model.withAbsence(
+                            absence == Absence.NONE && now < uninformedUntilMillis
+                                    ? Absence.RECENT
+                                    : absence));
         }
         starts.endIf(Kind.ABSENCE, id -> !deadlines.containsKey(id) && !snapshot.awaitsWorkers());
         return input.withModels(models);

@@ -39,6 +39,7 @@ final class Layout {
         input.workers().stream()
                 .sorted(Comparator.comparing(PlanWorker::id))
                 .forEachOrdered(this::seed);
+        models().forEach(model -> model.reconnectOrphans(workers));
         this.chains = new PrimaryChains(input, active, workers);
         models().forEach(chains::choose);
     }
@@ -95,7 +96,7 @@ final class Layout {
         models().forEach(model -> model.shards().forEach(extra::keepIfEssential));
         List<ModelAllocation> placed =
                 models().stream().filter(model -> !model.primary().isEmpty()).toList();
-        placed.forEach(model -> model.orphans().forEach(model::remove));
+        placed.forEach(ModelAllocation::removeOrphans);
         new ReplicaPlanner(placed, workers, chains).addReplicas();
         models().stream()
                 .filter(ModelAllocation::isCovered)

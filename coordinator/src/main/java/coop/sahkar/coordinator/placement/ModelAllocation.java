@@ -99,8 +99,41 @@ final class ModelAllocation {
         primaryCells = chain.stream().mapToInt(PlannedShard::kvCells).min().orElse(0);
     }
 
-    /** Returns the shards that lie on no complete chain. */
-    List<PlannedShard> orphans() {
+    /**
+     * Removes the shards that lie on no complete chain. Serving ones outlast a brief absence,
+     * unless the model needs their memory for a spare.
+     */
+    void removeOrphans() {
+        boolean waits = absence == PlanModel.Absence.BRIEF && isRedundant();
+        orphans().stream().filter(shard -> !(waits && shard.isServing())).forEach(this::remove);
+    }
+
+    /** Gives workers that have returned the stored shards that complete other workers' chains. */
+    void reconnectOrphans(List<WorkerAllocation> workers) {
+        if (orphans().isEmpty() || !isRedundant()) {
+            return;
+        }
+        int cells = orphans().stream().mapToInt(PlannedShard::kvCells).min().orElseThrow();
+        for (WorkerAllocation worker : Iterables.filter(workers, one -> one.assigned().isEmpty())) {
+            for (Span span : worker.storedSpans(id())) {
+                if (replicaCount(span) == 0
+                        && spec.cuts().allow(span)
+                        && canAssign(worker, span, cells)) {
+                    int before = orphans().size();
+                    PlannedShard shard = assign(worker, span, cells);
+                    if (orphans().size() >= before) {
+                        remove(shard);
+                    }
+                }
+            }
+        }
+    }
+
+    private boolean isRedundant() {
+        return isCovered() && criticalWorkers() == 0;
+    }
+
+    private List<PlannedShard> orphans() {
         boolean[] fromHead = new boolean[blockCount() + 1];
         boolean[] toTail = new boolean[blockCount() + 1];
         fromHead[0] = true;

@@ -27,4 +27,8 @@ public record Move(Goal goal, State state, long deadlineMillis) {
         ABSENT_WORKER,
         OTHER_MODEL
     }
+
+    boolean waitsForSessions() {
+        return state == State.RESPONSES || state == State.CACHED_CHATS;
+    }
 }

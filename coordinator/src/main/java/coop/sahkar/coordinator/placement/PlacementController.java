@@ -1,6 +1,8 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.Maps;
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
@@ -136,6 +138,31 @@ public final class PlacementController {
         return keeper.step().draining();
     }
 
+    /**
+     * Returns, by worker id, the shards that the target lacks and that only their sessions keep.
+     */
+    public Map<String, List<ShardKey>> outgoing() {
+        Set<String> waiting = Maps.filterValues(moves(), Move::waitsForSessions).keySet();
+        Map<String, List<ShardKey>> outgoing = new TreeMap<>();
+        if (!waiting.isEmpty()) {
+            keeper.step()
+                    .assignments()
+                    .forEach((workerId, shards) ->
+                            shards.stream()
+                                    .filter(shard ->
+                                            waiting.contains(shard.modelId())
+                                                    && !target().shardsOf(workerId).contains(shard))
+                                    .forEach(shard ->
+                                            outgoing.computeIfAbsent(
+                                                            workerId, _ -> new ArrayList<>())
+                                                    .add(
+                                                            new ShardKey(
+                                                                    shard.modelId(),
+                                                                    shard.span()))));
+        }
+        return outgoing;
+    }
+
     /** Returns why replacements have given up their memory, by model id. */
     public Map<String, ReplacementFailure> failedReplacements() {
         return orderBuilder.failedReplacements();
@@ -187,7 +214,7 @@ public final class PlacementController {
                 new Activity(now, history.uses(), since, absences.deadlines()),
                 snapshot);
         moves().forEach((id, move) -> {
-            if (move.state() == Move.State.RESPONSES || move.state() == Move.State.CACHED_CHATS) {
+            if (move.waitsForSessions()) {
                 starts.start(WaitStarts.Kind.SESSIONS, id, now);
             }
         });

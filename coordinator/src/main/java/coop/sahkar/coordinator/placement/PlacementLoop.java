@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PacedScan;
 import coop.sahkar.coordinator.liveness.PlannedPrefetches;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -87,7 +88,8 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
     /** Starts the loop and the source monitor. */
     public void start() {
         sources.start();
-        loop.start(this::tick, TICK_MILLIS);
+        liveness.awaitWorkers();
+        loop.start(new PacedScan(liveness, 1, this::tick), TICK_MILLIS);
     }
 
     /** Stops proposing. Planning continues, so that shortfalls are still reported. */
@@ -145,9 +147,12 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
         try {
             boolean isLeader = log.isLeader() && !frozen;
             if (isLeader && !wasLeader) {
-                liveness.leases().restartAwaitPeriod(liveness.clockMillis());
+                liveness.awaitWorkers();
             }
             wasLeader = isLeader;
+            if (liveness.isPoolReconnecting()) {
+                return;
+            }
             PoolState state = log.state();
             SortedMap<String, WorkerPresence> presence = liveness.snapshot();
             pollSourcesOnWorkerLoss(presence);
@@ -170,6 +175,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             failedReplacements = controller.failedReplacements();
             draining = frozen ? Set.of() : controller.draining();
             moves = frozen ? Map.of() : controller.moves();
+            liveness.setOutgoing(frozen ? Map.of() : controller.outgoing());
             saveWaits.accept(waitStarts);
             proposals.forEach(this::propose);
             // After the proposals, so that a prefetch is assigned before it leaves the list.

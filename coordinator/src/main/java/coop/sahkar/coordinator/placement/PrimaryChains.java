@@ -37,6 +37,12 @@ final class PrimaryChains {
     /** The workers that can load a model, by what a model demands of them. */
     private final Map<List<Object>, Candidates> capable = new LinkedHashMap<>();
 
+    /**
+     * Whether a model without a chain waits for a worker, and needs the free memory if that stays
+     * away.
+     */
+    private boolean memoryIsReserved;
+
     PrimaryChains(PlanInput input, ActiveShards active, List<WorkerAllocation> workers) {
         this.input = input;
         this.workers = workers;
@@ -121,6 +127,7 @@ final class PrimaryChains {
             chain = cover(model);
             model.awaited = chain == null ? Absence.NONE : ended;
         }
+        memoryIsReserved |= model.awaited != Absence.NONE;
         model.absence = actual;
         model.ignoresFailures = false;
     }
@@ -190,7 +197,8 @@ final class PrimaryChains {
         boolean tooFewStages = model.primary().size() < minStages(model);
         boolean served = model.spec().hasRoute(active.serving(model.spec()));
         boolean forSpeed = !served || tune;
-        if (context == contextCells(model) && !tooFewStages && !forSpeed) {
+        if ((served && memoryIsReserved)
+                || (context == contextCells(model) && !tooFewStages && !forSpeed)) {
             return;
         }
         Purpose purpose = served ? Purpose.IMPROVE : Purpose.SERVE;
@@ -309,7 +317,7 @@ final class PrimaryChains {
                 .toList()
                 .forEach(model::remove);
         extraShards(model).forEach(model::remove);
-        model.orphans().forEach(model::remove);
+        model.removeOrphans();
     }
 
     private static PlannedShard assign(ModelAllocation model, Chain.Stage stage, int kvCells) {

@@ -16,8 +16,9 @@ import org.jspecify.annotations.Nullable;
  * Adds replicas of the spans of covered models. An idle worker gets a span that is a single point
  * of failure, or else the lowest-capacity span it can hold. A span with one holder gets a second
  * one if there is free memory or another span has three, so that losing a worker needs no download.
- * Workers that are too small for those spans form chains with other split points. When demand
- * shifts, replicas move from the highest-capacity spans to the lowest.
+ * Workers that are too small for those spans form chains with other split points. A replica moves
+ * from a span with much capacity only to one that has been short of it for longer than the download
+ * takes.
  */
 final class ReplicaPlanner {
     /**
@@ -28,6 +29,9 @@ final class ReplicaPlanner {
 
     /** The span that loses a replica must stay this far ahead, or the replica would move back. */
     private static final double MIN_REMAINING_RATIO = 1.1;
+
+    /** Demand is known only within this factor, so a span with less capacity may be saturated. */
+    private static final double SHORT_CAPACITY = WorkloadMeter.DEMAND_STEP;
 
     /** One move per plan is allowed for this many workers. */
     private static final int WORKERS_PER_MOVE = 50;
@@ -93,11 +97,19 @@ final class ReplicaPlanner {
     }
 
     private boolean addChainForDemand(ModelAllocation model) {
-        return model.spec().demand() > 1
-                && capacities.lowestFirst().stream()
-                        .takeWhile(entry -> entry.capacity() < 1)
-                        .anyMatch(entry -> capacities.model(entry) == model)
-                && assignSpare(model, new Span(0, model.blockCount()), new UndoLog());
+        boolean isShort =
+                model.spec().demand() > 1
+                        && capacities.lowestFirst().stream()
+                                .takeWhile(entry -> entry.capacity() < 1)
+                                .anyMatch(entry -> capacities.model(entry) == model);
+        Optional<Chain> spare =
+                isShort ? chains.findSpare(model, model.spec().layers()) : Optional.empty();
+        Predicate<Chain.Stage> repays =
+                stage -> outlastsDownload(model, stage.span(), stage.worker());
+        return assignChain(
+                model,
+                spare.filter(chain -> chain.stages().stream().allMatch(repays)),
+                new UndoLog());
     }
 
     /** Gives each idle worker, fastest first, the span that is chosen for it. */
@@ -143,7 +155,11 @@ final class ReplicaPlanner {
     }
 
     private boolean assignSpare(ModelAllocation model, Span range, UndoLog changes) {
-        Optional<Chain> spare = chains.findSpare(model, range);
+        return assignChain(model, chains.findSpare(model, range), changes);
+    }
+
+    private static boolean assignChain(
+            ModelAllocation model, Optional<Chain> spare, UndoLog changes) {
         spare.ifPresent(chain ->
                 chain.stages()
                         .forEach(stage ->
@@ -281,7 +297,8 @@ final class ReplicaPlanner {
         }
         double minCapacity = capacities.lowestFirst().first().capacity();
         for (SpanCapacities.Entry donor : capacities.highest(MAX_TRIES)) {
-            if (minCapacity * MIN_CAPACITY_RATIO > donor.capacity()) {
+            if (minCapacity >= SHORT_CAPACITY
+                    || minCapacity * MIN_CAPACITY_RATIO > donor.capacity()) {
                 return false;
             }
             boolean keepReplicas =
@@ -296,16 +313,29 @@ final class ReplicaPlanner {
         return false;
     }
 
+    /** True if a model's demand has lasted as long as the worker needs to download the span. */
+    private static boolean outlastsDownload(
+            ModelAllocation model, Span span, WorkerAllocation worker) {
+        double lastedMillis =
+                WorkloadMeter.DEMAND_DECAY_MILLIS + 60e3 * model.spec().workload().demandMinutes();
+        return lastedMillis
+                >= 1e3 * worker.missingBytes(model, span) / SpanCosts.DOWNLINK_BYTES_PER_SECOND;
+    }
+
     private boolean tryMove(SpanCapacities.Entry donor, PlannedShard shard) {
         double remainingCapacity = capacities.capacityWithout(donor, shard);
         ModelAllocation model = shard.model();
         capacities.beforeRemove(shard);
         model.remove(shard);
         SpanCapacities.Entry bottleneck =
-                bottleneckFor(shard.worker(), remainingCapacity / MIN_REMAINING_RATIO);
+                bottleneckFor(
+                        shard.worker(),
+                        Math.min(SHORT_CAPACITY, remainingCapacity / MIN_REMAINING_RATIO));
         boolean worthMoving =
                 bottleneck != null
-                        && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity();
+                        && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity()
+                        && outlastsDownload(
+                                capacities.model(bottleneck), bottleneck.span(), shard.worker());
         if (bottleneck != null && worthMoving) {
             ModelAllocation other = capacities.model(bottleneck);
             PlannedShard assigned =

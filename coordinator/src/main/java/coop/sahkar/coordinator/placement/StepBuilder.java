@@ -70,14 +70,10 @@ final class StepBuilder {
     Step build() {
         active.workers().forEach(this::compare);
         unloadModels();
-        // While one model drains, no other begins to load, so that it can still yield its turn.
         List<ModelProgress> residents =
                 target.residents().keySet().stream()
                         .map(this::model)
-                        .filter(model ->
-                                draining.isEmpty()
-                                        || !model.serving.isEmpty()
-                                        || !model.loading.isEmpty())
+                        .filter(model -> !awaitsDrain(model))
                         .toList();
         residents.forEach(this::releaseIfUnplaceable);
         residents.forEach(this::addFittingStages);
@@ -97,6 +93,18 @@ final class StepBuilder {
         prefetches.forEach(one ->
                 files.computeIfAbsent(one.workerId(), _ -> new ArrayList<>()).add(one.file()));
         return new Step(next, files, moves, draining);
+    }
+
+    /**
+     * A model that needs the memory of a draining one loads nothing, so that it can still yield its
+     * turn.
+     */
+    private boolean awaitsDrain(ModelProgress model) {
+        return !draining.isEmpty()
+                && model.serving.isEmpty()
+                && model.loading.isEmpty()
+                && !owners(switchFor(model.missingPrimary(), true)).stream()
+                        .allMatch(this::isResident);
     }
 
     /** Compares a worker with its target. An unwanted shard that does not serve goes at once. */

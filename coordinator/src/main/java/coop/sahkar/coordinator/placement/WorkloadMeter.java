@@ -12,11 +12,11 @@ import org.jspecify.annotations.Nullable;
  */
 final class WorkloadMeter {
 
-    private static final double DEMAND_DECAY_MILLIS = 60_000;
+    static final double DEMAND_DECAY_MILLIS = 60_000;
     private static final double TURNS_DECAY_MILLIS = 60 * 60_000;
 
     /** Demand is a power of this value, and changes when it is off by more than this factor. */
-    private static final double DEMAND_STEP = 4;
+    static final double DEMAND_STEP = 4;
 
     private static final double TURN_STEP = 1.2;
     private static final int MIN_TURNS = 4;
@@ -24,8 +24,12 @@ final class WorkloadMeter {
     /** The typical turn is a moving average over this many. */
     private static final int MAX_TURNS = 128;
 
+    /** Longer than any shard's download. */
+    private static final int MAX_DEMAND_MINUTES = 256;
+
     private double rows;
     private long demand = 1;
+    private long demandMillis;
     private double recentTurns;
     private long averagedTurns;
     private double cached;
@@ -67,8 +71,12 @@ final class WorkloadMeter {
         double perSecond = Math.max(1, rows * 1000 / DEMAND_DECAY_MILLIS);
         if (differs(perSecond, (double) demand, DEMAND_STEP)) {
             double steps = Math.rint(Math.log(perSecond) / Math.log(DEMAND_STEP));
+            demandMillis = perSecond > (double) demand ? 0 : demandMillis;
             demand = Math.round(Math.pow(DEMAND_STEP, steps));
+        } else {
+            demandMillis += elapsedMillis;
         }
+        long minutes = demand == 1 ? 0 : Math.min(MAX_DEMAND_MINUTES, demandMillis / 60_000);
         Turn turn = workload.turn();
         if (turn == null
                 ? averagedTurns >= MIN_TURNS
@@ -84,7 +92,8 @@ final class WorkloadMeter {
                 new Workload(
                         turn,
                         follow(Math.rint(recentTurns), workload.recentTurns()),
-                        follow((double) longChatTokens, workload.cachedTokens()));
+                        follow((double) longChatTokens, workload.cachedTokens()),
+                        (int) Long.highestOneBit(minutes));
         longChatTokens = 0;
         rows *= Math.exp(-elapsedMillis / DEMAND_DECAY_MILLIS);
         recentTurns *= Math.exp(-elapsedMillis / TURNS_DECAY_MILLIS);

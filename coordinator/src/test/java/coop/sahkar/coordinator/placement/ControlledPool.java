@@ -77,6 +77,7 @@ final class ControlledPool {
         boolean failing;
         int sessions;
         int cachedTokens;
+        long rowsComputed;
 
         /** The measured time per layer of a token; a prompt row takes a 25th. 0 for no report. */
         double layerNanos;
@@ -173,7 +174,7 @@ final class ControlledPool {
                     serves * sessions,
                     0,
                     0,
-                    nanos == 0 ? 0 : now / 1000,
+                    nanos == 0 ? rowsComputed : now / 1000,
                     ShardStatus.TokenTimings.UNKNOWN,
                     new ShardStatus.RepairStats(0, 0, 0),
                     new ShardStatus.PrefixCacheStats(0, serves * cachedTokens, 0),

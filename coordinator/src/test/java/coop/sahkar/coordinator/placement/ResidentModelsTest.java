@@ -144,6 +144,18 @@ class ResidentModelsTest {
     }
 
     @Test
+    void aDrainDoesNotHoldBackAModelThatFitsBesideIt() {
+        workers = List.of("w1", "w2");
+        settle(List.of("a"), "a");
+        busy = Set.of("a");
+        expired = Set.of("a");
+        workers = List.of("v1", "v2", "w1", "w2");
+
+        assertThat(settle(List.of("a", "b"), "b", "a").step().draining()).containsOnly("a");
+        assertThat(placed()).containsOnly("a", "b");
+    }
+
+    @Test
     void anExpiredModelIsUnloadedAlthoughMemoryIsFree() {
         settle(List.of("a"), "a");
         expired = Set.of("a");

@@ -43,12 +43,14 @@ class WaitsTest {
         assertThat(pool.move(model).goal()).isEqualTo(Move.Goal.CONTEXT);
         assertThat(pool.move(model).state()).isEqualTo(Move.State.RESPONSES);
         assertThat(pool.controller.draining()).as("new requests wait").containsExactly(model);
+        assertThat(pool.controller.outgoing()).containsOnlyKeys(first.id);
 
         first.sessions = 0;
         pool.run(2, 1);
 
         assertThat(pool.context(model)).isEqualTo(CONTEXT);
         assertThat(pool.controller.draining()).isEmpty();
+        assertThat(pool.controller.outgoing()).isEmpty();
     }
 
     @Test

@@ -78,6 +78,12 @@ class SimulationTest {
         assertInvariantsHold(Scenario.small(NEW_HEAD_SEED));
     }
 
+    @Test
+    @SystemStage
+    void aNewDonorsMemoryIsKeptForTheModelThatAwaitsAWorker() {
+        assertInvariantsHold(Scenario.small(70_074));
+    }
+
     @SeededTest(fixed = 3, campaign = 200)
     @SystemStage
     void invariantsHoldInSmallScenarios(int seed) {

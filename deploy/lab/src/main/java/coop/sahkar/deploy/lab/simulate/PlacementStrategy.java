@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.lab.simulate;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
@@ -27,6 +28,11 @@ interface PlacementStrategy {
     /** What each model that is off its target does or waits for, by model id. */
     Map<String, Move> moves();
 
+    /** The shards that new sessions avoid, by worker id. */
+    default Map<String, List<ShardKey>> outgoing() {
+        return Map.of();
+    }
+
     /** Loses all that a coordinator does not save. */
     void restart();
 
@@ -35,6 +41,11 @@ interface PlacementStrategy {
         return new PlacementStrategy() {
             private final SortedMap<String, Long> waitStarts = new TreeMap<>();
             private PlacementController decision = Invariants.strictController(waitStarts);
+
+            @Override
+            public Map<String, List<ShardKey>> outgoing() {
+                return decision.outgoing();
+            }
 
             @Override
             public void restart() {

@@ -198,6 +198,7 @@ final class VirtualCoordinator {
         long plans = placement.plansMade();
         PlanTime startTime = PlanTime.now();
         List<Command> proposals = placement.decide(snapshot);
+        liveness.setOutgoing(placement.outgoing());
         if (placement.plansMade() > plans) {
             world.stats().recordPlan(startTime.elapsed(placement.plansMade()));
         }

@@ -308,6 +308,7 @@ public final class WeekSimulation implements PlanOutcome {
                 countShrunkContexts();
             }
         }
+        liveness.setOutgoing(controller.outgoing());
         countLoads();
     }
 
