@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
@@ -19,6 +20,7 @@ import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -36,6 +38,7 @@ public final class PoolRouteSelector implements RouteSelector {
     private final TicketIssuer issuer;
     private final Supplier<SessionId> sessionIds;
     private final PoolClock clock;
+    private final Shortlist shortlist;
 
     /**
      * Creates a selector.
@@ -63,6 +66,7 @@ public final class PoolRouteSelector implements RouteSelector {
         this.issuer = new TicketIssuer(liveness, sealer, clock::latestUnixMillis);
         this.sessionIds = sessionIds;
         this.clock = clock;
+        this.shortlist = new Shortlist(liveness);
     }
 
     @Override
@@ -96,15 +100,26 @@ public final class PoolRouteSelector implements RouteSelector {
                             "",
                             RETRY_MILLIS));
         }
-        return select(state, model, request, limit);
+        if (liveness.scale().isLarge()
+                && request.servedBy().isEmpty()
+                && select(state, model, request, shortlist.of(state, model, request))
+                        instanceof RouteResult.Found route) {
+            return route;
+        }
+        return select(state, model, request, liveness.holders(model.id()));
     }
 
-    private RouteResult select(PoolState state, ModelRecord model, RouteQuery request, int limit) {
+    private RouteResult select(
+            PoolState state,
+            ModelRecord model,
+            RouteQuery request,
+            SortedMap<String, WorkerPresence> holders) {
+        int limit = state.contextLength(model);
         RouteRequirements needs =
                 new RouteRequirements(
                         state,
                         model,
-                        liveness.holders(model.id()),
+                        holders,
                         request.needs().keySet(),
                         request.servedBy(),
                         request.kv());
@@ -136,7 +151,8 @@ public final class PoolRouteSelector implements RouteSelector {
     }
 
     /**
-     * Finds the cheapest route, through doubtful or leaving workers only if it must.
+     * Finds the cheapest route, through outgoing shards, or doubtful or leaving workers, only if it
+     * must.
      *
      * @param resumed whether the session has run before, so that departing stages may have it
      *     cached
@@ -167,18 +183,24 @@ public final class PoolRouteSelector implements RouteSelector {
                                                                 : Router.orOneWorker(
                                                                         route, usable, terms)));
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, needs.holders());
+        Function<StageOffer, ShardKey> shard =
+                offer -> new ShardKey(needs.model().id(), offer.span());
         List<StageOffer> proven =
                 staying.stream()
-                        .filter(offer ->
-                                !liveness.isDoubtful(
-                                        needs.state(),
-                                        offer.workerId(),
-                                        new ShardKey(needs.model().id(), offer.span())))
+                        .filter(o ->
+                                !liveness.isDoubtful(needs.state(), o.workerId(), shard.apply(o)))
+                        .toList();
+        List<StageOffer> lasting =
+                proven.stream()
+                        .filter(o ->
+                                (resumed && terms.isPreferred(o))
+                                        || !liveness.isOutgoing(o.workerId(), shard.apply(o)))
                         .toList();
         Optional<Router.Route> cached =
                 resumed ? affinity.routeWithDeparting(proven, search) : Optional.empty();
         return cached.or(() ->
-                        proven.size() < staying.size() ? search.apply(proven) : Optional.empty())
+                        lasting.size() < proven.size() ? search.apply(lasting) : Optional.empty())
+                .or(() -> proven.size() < staying.size() ? search.apply(proven) : Optional.empty())
                 .or(() -> search.apply(staying))
                 .or(() -> search.apply(offers));
     }

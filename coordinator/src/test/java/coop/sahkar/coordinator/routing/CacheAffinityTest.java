@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
@@ -164,6 +165,19 @@ class CacheAffinityTest {
 
         report("tail", idle(BACK));
         assertThat(nextTurn(AGENT)).isEqualTo("head tail");
+    }
+
+    @Test
+    void aNewChatTakesAnOutgoingShardOnlyIfThereIsNoOther() {
+        report("spare", shard(BACK, Phase.SERVING, 2 * TOKEN_MICROS, 0, 0, 0));
+        assertThat(select(newChat())).isEqualTo("head tail");
+
+        liveness.setOutgoing(Map.of("tail", List.of(new ShardKey(model.id(), BACK))));
+        assertThat(select(newChat())).isEqualTo("head spare");
+        assertThat(nextTurn(SHORT)).isEqualTo("head tail");
+
+        report("spare");
+        assertThat(select(newChat())).isEqualTo("head tail");
     }
 
     @Test
