@@ -83,6 +83,7 @@ class WeekSimulationTest {
                 0,
                 0,
                 dailyBytes,
-                Collections.nCopies(999, 0L));
+                Collections.nCopies(999, 0L),
+                null);
     }
 }

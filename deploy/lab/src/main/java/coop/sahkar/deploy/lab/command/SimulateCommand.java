@@ -4,6 +4,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.lab.simulate.FaultyDonorSimulation;
+import coop.sahkar.deploy.lab.simulate.PublicWeek;
 import coop.sahkar.deploy.lab.simulate.Scenario;
 import coop.sahkar.deploy.lab.simulate.Simulation;
 import coop.sahkar.deploy.lab.simulate.SimulationFailure;
@@ -43,6 +44,7 @@ import picocli.CommandLine.Option;
             "  sahkar simulate --seeds 42 --trace",
             "  sahkar simulate --week --seeds 1",
             "  sahkar simulate --week --real-size --seeds 1..8",
+            "  sahkar simulate --week --workers 40 --seeds 1",
             "  sahkar simulate --workers 10000 --models 100 --hours 1"
         })
 final class SimulateCommand extends Subcommand {
@@ -106,7 +108,7 @@ final class SimulateCommand extends Subcommand {
     @Option(
             names = "--week",
             description =
-                    "Instead of faults, simulate a week of five donors on schedules and six models, of which two fit at once. With --real-size: five homes with reboots, an agent, and models of 63 to 404 GB. Takes --hours.")
+                    "Instead of faults, simulate a week of five donors on schedules and six models, of which two fit at once. With --real-size: five homes with reboots, an agent, and models of 63 to 404 GB. With --workers (10 to 1000): a public pool whose donors come and go, and models of 20, 63 and 142 GB. Takes --hours.")
     private boolean week;
 
     @Option(
@@ -163,13 +165,7 @@ final class SimulateCommand extends Subcommand {
     }
 
     private boolean runFaultyDonors(long seed, Consumer<String> traceSink) {
-        int donors = workers == null ? DEFAULT_DONORS : workers;
-        if (donors < MIN_DONORS || donors > MAX_DONORS) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "With --faulty-donors, --workers takes %d to %d."
-                            .formatted(MIN_DONORS, MAX_DONORS));
-        }
+        int donors = donors("--faulty-donors");
         var report =
                 FaultyDonorSimulation.run(
                         seed, donors, simulatedHours(DEFAULT_DONOR_HOURS), traceSink);
@@ -178,14 +174,30 @@ final class SimulateCommand extends Subcommand {
         return report.meetsTargets();
     }
 
+    private int donors(String mode) {
+        int donors = workers == null ? DEFAULT_DONORS : workers;
+        if (donors < MIN_DONORS || donors > MAX_DONORS) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "With %s, --workers takes %d to %d.".formatted(mode, MIN_DONORS, MAX_DONORS));
+        }
+        return donors;
+    }
+
+    private WeekScenario weekScenario(long seed) {
+        if (workers != null && workers >= MIN_DONORS) {
+            return PublicWeek.of(seed, donors("--week"));
+        }
+        return realSize ? WeekScenario.realSize(seed) : WeekScenario.small(seed);
+    }
+
     private boolean runWeek(long seed, Consumer<String> traceSink) {
         WeekReport report =
                 WeekSimulation.run(
-                        realSize ? WeekScenario.realSize(seed) : WeekScenario.small(seed),
-                        simulatedHours(PoolCapacity.WEEK_HOURS),
-                        traceSink);
+                        weekScenario(seed), simulatedHours(PoolCapacity.WEEK_HOURS), traceSink);
         out().println(report.text());
-        List<String> missed = realSize ? report.missedTargets() : List.of();
+        List<String> missed =
+                realSize || report.churn() != null ? report.missedTargets() : List.of();
         if (!missed.isEmpty()) {
             out().println(String.join(" ", missed) + (trace ? "" : " Add --trace to see why."));
         }

@@ -14,10 +14,21 @@ final class MemoryBound {
     /** A model with an F16 KV cache of this many positions. */
     record Need(ModelFootprint footprint, Cuts cuts, int positions) {}
 
+    /** More donors are tried only by descending size. */
+    private static final int MAX_PERMUTED_DONORS = 10;
+
     private MemoryBound() {}
 
     /** True if donors that lend these amounts can hold all the models at once. */
     static boolean fits(List<Need> needs, List<Long> lentBytes) {
+        int units = needs.stream().mapToInt(need -> need.cuts().units()).sum();
+        if (lentBytes.size() > MAX_PERMUTED_DONORS) {
+            int heldUnits = 0;
+            for (long bytes : lentBytes.stream().sorted().toList().reversed()) {
+                heldUnits = fill(needs, heldUnits, bytes);
+            }
+            return heldUnits == units;
+        }
         // For each subset of the donors: the most units that it holds, counted through all models.
         int[] held = new int[1 << lentBytes.size()];
         for (int subset = 1; subset < held.length; subset++) {
@@ -29,7 +40,7 @@ final class MemoryBound {
                 }
             }
         }
-        return held[held.length - 1] == needs.stream().mapToInt(need -> need.cuts().units()).sum();
+        return held[held.length - 1] == units;
     }
 
     /** Returns the number of units that are held after one more donor has taken all it can. */

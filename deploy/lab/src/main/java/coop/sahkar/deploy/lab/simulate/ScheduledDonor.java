@@ -40,10 +40,14 @@ final class ScheduledDonor {
     /** How long a worker drains before it exits, and an unassigned shard that computes nothing. */
     private static final long DRAIN_MILLIS = WorkerDrain.DEFAULT_TIMEOUT_SECONDS * SECOND;
 
+    private static final long SHORT_CONNECTION_MILLIS = 5 * MINUTE;
+    private static final WorkerTraits TRAITS = WorkerTraits.of(Capability.values());
     private static final Backoff RETRY = new Backoff(2 * SECOND, MINUTE);
 
     final WeekScenario.Donor machine;
     final DonorDisk disk;
+    int connections;
+    int shortConnections;
 
     private final WeekSimulation week;
     private final SeededRandom absenceRandom;
@@ -51,6 +55,7 @@ final class ScheduledDonor {
     private final SortedMap<ShardKey, Shard> shards = new TreeMap<>();
     private ShardStateMachine host;
     private Absence absence;
+    private long connectedAtMillis;
 
     /** Its control stream; 0 while it is offline. */
     private long stream;
@@ -96,6 +101,12 @@ final class ScheduledDonor {
         Absence first = new Absence(Departure.SHUTDOWN, Long.MAX_VALUE, Long.MAX_VALUE);
         for (Absences kind : machine.absences()) {
             long start = millis + absenceRandom.millisUntilNext(kind.perWeek() / SECONDS_PER_WEEK);
+            if (kind.earlyShare() > 0 && absenceRandom.happens(kind.earlyShare())) {
+                start =
+                        millis
+                                + absenceRandom.between(
+                                        MINUTE / 2, SHORT_CONNECTION_MILLIS - MINUTE / 2);
+            }
             long end =
                     start
                             + DRAIN_MILLIS * (kind.departure() == Departure.POWER_LOSS ? 0 : 1)
@@ -103,6 +114,14 @@ final class ScheduledDonor {
             first = start < first.startMillis() ? new Absence(kind.departure(), start, end) : first;
         }
         return first;
+    }
+
+    /** Returns the size of the shards that it has loaded. */
+    long heldBytes() {
+        return inPhase(ShardPhase.SERVING).stream()
+                .map(shard -> shard.instance.key())
+                .mapToLong(key -> week.model(key.modelId()).footprint().weightBytes(key.span()))
+                .sum();
     }
 
     /** True if it is online and not draining. */
@@ -158,6 +177,8 @@ final class ScheduledDonor {
         boolean lends = !absent && machine.hours().isOpen(time);
         if (stream == 0 && lends) {
             week.onEvent(machine.id() + " connects");
+            connections++;
+            connectedAtMillis = now;
             host = new ShardStateMachine(DRAIN_MILLIS, RETRY, retryRandom.generator());
             stream = leases.attached(machine.id(), now);
             leases.setDiskBytes(machine.id(), stream, machine.diskBytes());
@@ -179,14 +200,12 @@ final class ScheduledDonor {
             handle(new ShardStateMachine.Leave());
         }
         boolean stopsSoon = !machine.hours().isOpen(time.plusSeconds(WorkerTraits.NOTICE_SECONDS));
-        leases.setTraits(
-                machine.id(),
-                stream,
-                WorkerTraits.of(Capability.values()).withSchedule(stopsSoon, 0));
+        leases.setTraits(machine.id(), stream, TRAITS.withSchedule(stopsSoon, 0));
     }
 
     private void stop(String how) {
         week.onEvent(machine.id() + " " + how);
+        shortConnections += week.nowMillis() - connectedAtMillis < SHORT_CONNECTION_MILLIS ? 1 : 0;
         stream = 0;
         exitAtMillis = 0;
         shards.clear();

@@ -14,7 +14,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 
 /** Manifests of synthetic models with realistic sizes. */
-final class SimulatedModels {
+public final class SimulatedModels {
     private static final long MEGABYTE = 1_000_000;
 
     /** The ggml type with one byte per element. */
@@ -82,6 +82,18 @@ final class SimulatedModels {
         return IntStream.range(0, shapes.size())
                 .mapToObj(number -> mixtureOfExperts(number, shapes.get(number)))
                 .toList();
+    }
+
+    /** Returns models of 20, 63 and 142 GB. */
+    static List<WeekScenario.Model> ofPublicPool() {
+        List<WeekScenario.Model> large = large();
+        Shape small = new Shape("qwen3-30b", 20, 48, 1, 2048, 151_936, 2048, 128, 8, 700);
+        return List.of(mixtureOfExperts(large.size(), small), large.get(0), large.get(1));
+    }
+
+    /** Returns the manifests of {@link #ofPublicPool}. */
+    public static List<ModelManifest> publicManifests() {
+        return ofPublicPool().stream().map(WeekScenario.Model::manifest).toList();
     }
 
     /**

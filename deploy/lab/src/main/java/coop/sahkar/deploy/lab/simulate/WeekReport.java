@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The result of a {@link WeekSimulation}. {@link MemoryBound} decides what memory allows.
@@ -20,6 +21,7 @@ import java.util.stream.Collectors;
  * @param shrunkContextsLackingMemory how often one shrank while it did not
  * @param dailyBytes the downloads of each day; the first day's include the publications
  * @param waitSeconds how long each answered request waited for its route, in ascending order
+ * @param churn null unless the pool is public
  */
 public record WeekReport(
         long seed,
@@ -35,7 +37,8 @@ public record WeekReport(
         int shrunkContexts,
         int shrunkContextsLackingMemory,
         List<Long> dailyBytes,
-        List<Long> waitSeconds) {
+        List<Long> waitSeconds,
+        @Nullable ChurnReport churn) {
     private static final double MIN_ANSWERED_SHARE = 0.999;
     private static final double MAX_DAILY_DOWNLOAD_SHARE = 0.05;
 
@@ -44,10 +47,21 @@ public record WeekReport(
         return (double) waitSeconds.size() / Math.max(1, waitSeconds.size() + failed);
     }
 
-    /** The mean downloads per day after the first, as a share of the models' size. */
+    /**
+     * The mean downloads per day after the first, as a share of the models' size, or in a public
+     * pool of the held bytes.
+     */
     public double dailyDownloadShare() {
         long bytes = dailyBytes.stream().skip(1).mapToLong(day -> day).sum();
-        return bytes == 0 ? 0 : bytes / (hours / 24 - 1) / modelBytes;
+        return bytes == 0
+                ? 0
+                : bytes
+                        / (hours / 24 - 1)
+                        / (churn == null ? modelBytes : Math.max(1, churn.heldBytes()));
+    }
+
+    private String downloadBase() {
+        return churn == null ? "the models' bytes" : "the held bytes";
     }
 
     /** Returns a sentence for each target of a real-size week that this one misses. */
@@ -64,8 +78,9 @@ public record WeekReport(
             missed.add(
                     String.format(
                             Locale.ROOT,
-                            "At least %.0f %% of the models' bytes were downloaded per day.",
-                            100 * MAX_DAILY_DOWNLOAD_SHARE));
+                            "At least %.0f %% of %s were downloaded per day.",
+                            100 * MAX_DAILY_DOWNLOAD_SHARE,
+                            downloadBase()));
         }
         return missed;
     }
@@ -82,11 +97,11 @@ public record WeekReport(
                 """
                 seed %d, %.0f hours, %s of models, %s of lent memory
                 answered: %d of %d requests for which memory allowed it (%.2f %%); %d more lacked memory
-                downloaded after the first day: %.1f %% of the models' bytes per day; by day: %s
+                downloaded after the first day: %.1f %% of %s per day; by day: %s
                 contexts that shrank although memory allowed them: %d; %d more lacked memory
                 responses interrupted by a swap: %d; rerouted after their layers moved: %d
                 loads: %.1f per hour; %d of %d needed a download; %s downloaded in all
-                wait: median %d s, 99th percentile %d s, longest %d s\
+                wait: median %d s, 99th percentile %d s, longest %d s%s\
                 """,
                 seed,
                 hours,
@@ -97,6 +112,7 @@ public record WeekReport(
                 100 * answeredShare(),
                 lackedMemory,
                 100 * dailyDownloadShare(),
+                downloadBase(),
                 dailyBytes.stream().map(ByteSizes::format).collect(Collectors.joining(", ")),
                 shrunkContexts,
                 shrunkContextsLackingMemory,
@@ -108,6 +124,7 @@ public record WeekReport(
                 ByteSizes.format(dailyBytes.stream().mapToLong(day -> day).sum()),
                 waitSeconds(0.5),
                 waitSeconds(0.99),
-                waitSeconds(1));
+                waitSeconds(1),
+                churn == null ? "" : "\n  " + churn.text());
     }
 }

@@ -47,8 +47,16 @@ public record WeekScenario(
         POWER_LOSS
     }
 
-    /** One kind of a donor's absences outside its schedule. */
-    record Absences(Departure departure, double perWeek, Range minutes) {}
+    /**
+     * One kind of a donor's absences outside its schedule.
+     *
+     * @param earlyShare the share of all connections that it ends within minutes, besides its rate
+     */
+    record Absences(Departure departure, double perWeek, Range minutes, double earlyShare) {
+        Absences(Departure departure, double perWeek, Range minutes) {
+            this(departure, perWeek, minutes, 0);
+        }
+    }
 
     /**
      * One machine.
@@ -164,26 +172,8 @@ public record WeekScenario(
         List<Model> models = number == 0 ? List.of(main) : List.of(main, all.get(number - 1));
         List<Model> byPopularity = new ArrayList<>(Collections.nCopies(9, main));
         byPopularity.add(models.getLast());
-        Clients agent =
-                new Clients(
-                        List.of(main),
-                        1,
-                        1,
-                        new Range(20, 100),
-                        new Range(20_000, 40_000),
-                        new Range(100, 1_500),
-                        new Range(50, 400),
-                        longContext ? 100_000 : 56_000);
-        Clients chats =
-                new Clients(
-                        byPopularity,
-                        2,
-                        2,
-                        new Range(1, 8),
-                        new Range(20, 1_000),
-                        new Range(10, 200),
-                        new Range(50, 400),
-                        4_000);
+        Clients agent = agents(List.of(main), 1, longContext ? 100_000 : 56_000);
+        Clients chats = shortChats(byPopularity, 2);
         int context = longContext ? LONG_CONTEXT_TOKENS : Policy.DEFAULT.maxSessionPositions();
         return new WeekScenario(
                 seed,
@@ -191,6 +181,31 @@ public record WeekScenario(
                 models,
                 List.of(agent, chats),
                 longContext ? context : 0);
+    }
+
+    /** Returns agents, of which this many start per hour and run at once. */
+    static Clients agents(List<Model> models, int count, int maxTokens) {
+        return new Clients(
+                models,
+                count,
+                count,
+                new Range(20, 100),
+                new Range(20_000, 40_000),
+                new Range(100, 1_500),
+                new Range(50, 400),
+                maxTokens);
+    }
+
+    static Clients shortChats(List<Model> models, int count) {
+        return new Clients(
+                models,
+                count,
+                count,
+                new Range(1, 8),
+                new Range(20, 1_000),
+                new Range(10, 200),
+                new Range(50, 400),
+                4_000);
     }
 
     /** Returns machines that lend 1.2 to 2 times the model's weights, and can hold its context. */
@@ -224,7 +239,6 @@ public record WeekScenario(
         throw new IllegalStateException("no sampled pool holds " + model.name());
     }
 
-    /** A machine with default limits: it lends 60 % of its RAM and 80 % of its GPU memory. */
     private static Donor home(
             String id, long shardBytes, List<Absences> absences, SeededRandom random) {
         long ram =
@@ -233,7 +247,11 @@ public record WeekScenario(
                                 .map(gibibytes -> gibibytes * GIB)
                                 .filter(bytes -> bytes >= shardBytes && bytes <= 4 * shardBytes)
                                 .toList());
-        long vram = random.pick(List.of(0, 0, 8, 12, 24)) * GIB;
+        return donor(id, ram, random.pick(List.of(0, 0, 8, 12, 24)) * GIB, absences);
+    }
+
+    /** A machine with default limits: it lends 60 % of its RAM and 80 % of its GPU memory. */
+    static Donor donor(String id, long ram, long vram, List<Absences> absences) {
         return new Donor(
                 id,
                 ram * 6 / 10,
@@ -253,5 +271,10 @@ public record WeekScenario(
                         new Absences(Departure.POWER_LOSS, 0.3, new Range(120, 480)))
                 .filter(kind -> withLongOnes || kind.minutes().min() < 60)
                 .toList();
+    }
+
+    /** True for a pool of more than a few friends, whose models have many replicas. */
+    boolean isPublic() {
+        return donors.size() > HOMES;
     }
 }

@@ -68,6 +68,9 @@ public final class WeekSimulation implements PlanOutcome {
     private static final long MAX_PUBLICATION_MILLIS = DAY;
     private static final int MAX_STEP_SECONDS = 30;
 
+    /** A large pool has an event at almost any time, so it takes longer steps, and reacts later. */
+    private static final int DONORS_PER_STEP_SECOND = 10;
+
     /** While a request waits; less than {@link ModelUsage#WAIT_LEASE_MILLIS}. */
     private static final int WAITING_STEP_SECONDS = 3;
 
@@ -184,6 +187,7 @@ public final class WeekSimulation implements PlanOutcome {
         arrivals.forEach(next -> next.dueMillis = now);
         List<Long> dailyBytes = new ArrayList<>();
         long countedBytes = 0;
+        long heldBytes = 0;
         for (long end = now + (long) (hours * HOUR); now < end; ) {
             for (long endOfDay = Math.min(end, now + DAY); now < endOfDay; ) {
                 step(
@@ -194,6 +198,7 @@ public final class WeekSimulation implements PlanOutcome {
             }
             dailyBytes.add(downloadedBytes() - countedBytes);
             countedBytes = downloadedBytes();
+            heldBytes += donors.values().stream().mapToLong(ScheduledDonor::heldBytes).sum();
         }
         return new WeekReport(
                 scenario.seed(),
@@ -209,7 +214,13 @@ public final class WeekSimulation implements PlanOutcome {
                 shrunkContexts,
                 shrunkContextsLackingMemory,
                 dailyBytes,
-                waitSeconds.stream().sorted().toList());
+                waitSeconds.stream().sorted().toList(),
+                scenario.isPublic()
+                        ? ChurnReport.of(
+                                donors.values(),
+                                (double) (now - START_MILLIS) / HOUR,
+                                heldBytes / dailyBytes.size())
+                        : null);
     }
 
     private void publish(ModelManifest manifest) {
@@ -282,7 +293,10 @@ public final class WeekSimulation implements PlanOutcome {
     }
 
     private void step(long latestMillis) {
-        int seconds = stepSeconds(latestMillis);
+        int seconds =
+                Math.max(
+                        stepSeconds(latestMillis),
+                        Math.min(MAX_STEP_SECONDS, donors.size() / DONORS_PER_STEP_SECOND));
         now += seconds * SECOND;
         donors.forEach((id, donor) ->
                 donor.advance(seconds, controller.prefetches().getOrDefault(id, List.of())));
@@ -304,7 +318,11 @@ public final class WeekSimulation implements PlanOutcome {
         for (Command command : controller.decide(snapshot)) {
             if (command instanceof AdoptPlacement) {
                 apply(command);
-                onEvent("placement " + Invariants.describe(state.placement()));
+                onEvent(
+                        "placement "
+                                + (scenario.isPublic()
+                                        ? state.placement().generation()
+                                        : Invariants.describe(state.placement())));
                 countShrunkContexts();
             }
         }
@@ -402,7 +420,7 @@ public final class WeekSimulation implements PlanOutcome {
                 if (stages.size() == ticket.stages().size()) {
                     chat.run(ticket, stages, model(chat.modelId()).footprint(), now);
                     // The gateway counts a session from its route on, and not from the next report.
-                    donors.values().forEach(ScheduledDonor::report);
+                    stages.forEach(stage -> stage.donor.report());
                 }
             }
             case RouteResult.NoRoute(var problem, var outlook) -> {
