@@ -11,6 +11,7 @@ import java.security.PublicKey;
 import java.security.Signature;
 import java.security.spec.X509EncodedKeySpec;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /** Signs and verifies session tickets. Stateless. */
@@ -55,6 +56,13 @@ public final class Tickets {
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("key " + keyId + " cannot sign session tickets", e);
         }
+    }
+
+    /** The same with another implementation of Ed25519. */
+    @Internal
+    public static SealedTicket sealWith(Ticket ticket, String keyId, UnaryOperator<byte[]> signer) {
+        byte[] bytes = encode(ticket).toByteArray();
+        return new SealedTicket(ticket, bytes, signer.apply(bytes), keyId);
     }
 
     /** Converts to the wire message without copying the bytes. */

@@ -82,14 +82,16 @@ public final class DirectLinksService extends DirectLinksGrpc.DirectLinksImplBas
         boolean allowed =
                 workers.wantsDirectLinks(request.getWorkerId())
                         && workers.wantsDirectLinks(request.getPeerId())
-                        && LatencyProbePlan.mayBeNeighbours(
-                                pool.state(), request.getWorkerId(), request.getPeerId());
+                        && (LatencyProbePlan.mayBeNeighbours(
+                                        pool.state(), request.getWorkerId(), request.getPeerId())
+                                || relay.downloadsFrom(request.getWorkerId(), request.getPeerId())
+                                || relay.downloadsFrom(request.getPeerId(), request.getWorkerId()));
         return allowed
                 ? Optional.empty()
                 : Optional.of(
                         Problem.of(
                                 Problem.Kind.UNAUTHORIZED,
-                                "Only workers that may be neighbours in a route, and that both want direct links, learn each other's address."));
+                                "Only workers that may be neighbours in a route or share a download, and that both want direct links, learn each other's address."));
     }
 
     private Optional<Problem> start(Call sender) {

@@ -115,22 +115,25 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         String caller = dial.getWorkerId();
         String target = dial.getTargetId();
         if (!dial.hasTicket()) {
-            AssignmentBuilder assignments =
-                    new AssignmentBuilder(pool.state(), liveness.of(Stream.of(caller, target)))
-                            .prefetching(liveness.prefetches().get())
-                            .checking(liveness.checks());
-            boolean isShardSource =
-                    publishers
-                            .modelOf(target)
-                            .map(modelId -> assignments.needsModel(caller, modelId))
-                            .orElseGet(() -> assignments.hasRelayedSource(caller, target));
-            return RelayRules.checkCallWithoutTicket(caller, target, isShardSource);
+            return RelayRules.checkCallWithoutTicket(caller, target, downloadsFrom(caller, target));
         }
         return switch (tickets.verify(dial.getTicket())) {
             case Tickets.Valid(var sealed) -> RelayRules.checkCall(caller, target, sealed.ticket());
             case Tickets.Expired(_, var problem) -> Optional.of(problem);
             case Tickets.Refused(var problem) -> Optional.of(problem);
         };
+    }
+
+    /** True if a worker was told to download tensors that a relayed worker or a publisher has. */
+    boolean downloadsFrom(String caller, String target) {
+        AssignmentBuilder assignments =
+                new AssignmentBuilder(pool.state(), liveness.of(Stream.of(caller, target)))
+                        .prefetching(liveness.prefetches().get())
+                        .checking(liveness.checks());
+        return publishers
+                .modelOf(target)
+                .map(modelId -> assignments.needsModel(caller, modelId))
+                .orElseGet(() -> assignments.hasRelayedSource(caller, target));
     }
 
     /** Converts a problem to a gRPC status. */

@@ -141,7 +141,7 @@ public final class WorkerNode implements AutoCloseable {
     private final RelayClient relays;
     private final InetSocketAddress localAddress;
     private final NeighbourLinks neighbours;
-    private final RepairClient repairs;
+
     private final RecordMonitor recordMonitor;
     private final Ring ring;
     private final WorkerDrain drain;
@@ -263,9 +263,8 @@ public final class WorkerNode implements AutoCloseable {
         this.neighbours = new NeighbourLinks(ring, links, transport, time);
         resources.add(neighbours);
         enableDirectLinks(port, resources);
-        this.repairs = new RepairClient(links::known, ring.directory(), transport, time);
-        resources.add(repairs);
-        this.recordMonitor = new RecordMonitor(options.data(), links::known, transport, time);
+        RepairClient repairs = new RepairClient(links::channels, ring.directory(), time);
+        this.recordMonitor = new RecordMonitor(options.data(), links::channels, transport, time);
         resources.add(recordMonitor);
         HostPorts ports =
                 new HostPorts(
@@ -410,7 +409,8 @@ public final class WorkerNode implements AutoCloseable {
 
     private TunneledSources resolveSources(List<String> sources) {
         String ownSource = "sahkar://" + self.endpoint();
-        return relays.openTunnels(sources.stream().filter(s -> !s.equals(ownSource)).toList());
+        return relays.openTunnels(
+                sources.stream().filter(s -> !s.equals(ownSource)).toList(), ring::openTunnel);
     }
 
     /** The address at which this worker can connect to itself. */
@@ -620,7 +620,7 @@ public final class WorkerNode implements AutoCloseable {
             time.synchronize(coordinator, welcome.getUnixMillis());
             keys.replace(coordinator, welcome.getTicketKeysList());
             relays.setRelayAddress(coordinator, welcome.getRelayAddress());
-            repairs.connect(coordinator);
+
             recordMonitor.onAttached(coordinator);
             listener.onAttached(coordinator, welcome.getCoordinatorId());
             if (!welcome.getVerifiedOwner().isEmpty()) {

@@ -15,6 +15,7 @@ import coop.sahkar.proto.v1.RelayChunk;
 import coop.sahkar.proto.v1.RelayDial;
 import coop.sahkar.proto.v1.RelayGrpc;
 import coop.sahkar.worker.ring.DirectLinkPorts;
+import coop.sahkar.worker.ring.DirectTunnel;
 import coop.sahkar.worker.ring.RelayConnector;
 import io.grpc.Channel;
 import io.grpc.stub.StreamObserver;
@@ -29,6 +30,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -178,8 +180,10 @@ public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoC
      * May block while it probes a publisher.
      *
      * @param sources as listed in an assignment; unreachable ones are omitted
+     * @param direct searches for a direct connection to a worker
      */
-    public TunneledSources openTunnels(List<String> sources) {
+    public TunneledSources openTunnels(
+            List<String> sources, Function<RelayEndpoint, Optional<DirectTunnel>> direct) {
         List<String> addresses = new ArrayList<>();
         List<ServerSocket> tunnels = new ArrayList<>();
         for (String source : publisherPath.choose(sources)) {
@@ -198,7 +202,17 @@ public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoC
                                 + tunnel.getInetAddress().getHostAddress()
                                 + ":"
                                 + tunnel.getLocalPort());
-                Thread.ofVirtual().name("relay-fetch").start(() -> acceptAll(tunnel, relayed));
+                Thread.ofVirtual()
+                        .name("relay-fetch")
+                        .start(
+                                new DownloadProxy(
+                                        tunnel,
+                                        socket -> relay(socket, relayed),
+                                        () ->
+                                                RelayEndpoint.isPublisher(relayed.workerId())
+                                                        ? Optional.empty()
+                                                        : direct.apply(relayed),
+                                        time));
             } catch (IOException e) {
                 LOG.info("Skipping source {}: {}", source, e.getMessage());
             }
@@ -207,16 +221,9 @@ public final class RelayClient implements RelayConnector, DirectLinkPorts, AutoC
     }
 
     /** Looks up the token for each connection, since a restarted coordinator issues a new one. */
-    private void acceptAll(ServerSocket tunnel, RelayEndpoint target) {
-        try {
-            while (true) {
-                Socket socket = tunnel.accept();
-                String coordinator = dialedAddress(target);
-                sockets.relay(socket, coordinator, chunk(connectRequest(coordinator, target)));
-            }
-        } catch (IOException e) {
-            LOG.debug("The download tunnel to {} is closed", target);
-        }
+    private void relay(Socket socket, RelayEndpoint target) throws IOException {
+        String coordinator = dialedAddress(target);
+        sockets.relay(socket, coordinator, chunk(connectRequest(coordinator, target)));
     }
 
     private void accept(ServerSocket tunnel, String coordinator, RelayChunk request) {

@@ -30,6 +30,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
@@ -111,13 +112,26 @@ final class DirectLinks implements AutoCloseable {
         final PeerAddress peer;
         final long backoffNanos;
         final CountDownLatch moved = new CountDownLatch(1);
+        final CountDownLatch ended = new CountDownLatch(1);
+
+        /** Receives the connection for a download; null if it is for the link. */
+        final @Nullable CompletableFuture<Optional<DirectTunnel>> tunnel;
+
         volatile DirectLinkMethod method = METHODS.getFirst();
-        volatile boolean running = true;
+
         volatile long endedNanos;
 
-        Upgrade(PeerAddress peer, long backoffNanos) {
+        Upgrade(
+                PeerAddress peer,
+                long backoffNanos,
+                @Nullable CompletableFuture<Optional<DirectTunnel>> tunnel) {
+            this.tunnel = tunnel;
             this.peer = peer;
             this.backoffNanos = backoffNanos;
+        }
+
+        boolean isRunning() {
+            return ended.getCount() > 0;
         }
     }
 
@@ -147,25 +161,67 @@ final class DirectLinks implements AutoCloseable {
         Upgrade last = upgrades.get(peer.workerId());
         boolean due =
                 last == null
-                        || (!last.running
+                        || (!last.isRunning()
                                 && time.nanoTime() - last.endedNanos >= last.backoffNanos);
         if (!due || (link != null && link.status().kind() != LinkKind.LINK_KIND_RELAYED)) {
             return;
         }
-        if (upgrades.size() >= options.maxLinks()) {
-            upgrades.values().removeIf(upgrade -> !upgrade.running);
-        }
+
         boolean failed = last != null && last.moved.getCount() > 0;
         Upgrade upgrade =
                 new Upgrade(
                         peer,
                         last != null && failed
                                 ? Math.min(2 * last.backoffNanos, MAX_BACKOFF_NANOS)
-                                : FIRST_BACKOFF_NANOS);
+                                : FIRST_BACKOFF_NANOS,
+                        null);
         if (started.tryAcquire()) {
-            upgrades.put(peer.workerId(), upgrade);
+            remember(upgrade);
             runInBackground(started, () -> tryMethods(upgrade));
         }
+    }
+
+    private void remember(Upgrade upgrade) {
+        if (upgrades.size() >= options.maxLinks()) {
+            upgrades.values().removeIf(other -> !other.isRunning());
+        }
+        upgrades.put(upgrade.peer.workerId(), upgrade);
+    }
+
+    /**
+     * Tries the same methods for a download, after any search for this peer that is running.
+     * Blocks.
+     */
+    Optional<DirectTunnel> openTunnel(PeerAddress peer) {
+        CompletableFuture<Optional<DirectTunnel>> tunnel = new CompletableFuture<>();
+        Upgrade search = new Upgrade(peer, FIRST_BACKOFF_NANOS, tunnel);
+        try {
+            started.acquire();
+            try {
+                for (Upgrade other = claim(search); other != null; other = claim(search)) {
+                    other.ended.await();
+                }
+                tryMethods(search);
+            } finally {
+                started.release();
+            }
+        } catch (IOException | StatusRuntimeException e) {
+            LOG.debug("A download stays on the relay: {}", e.getMessage());
+        } catch (InterruptedException _) {
+            Thread.currentThread().interrupt();
+        }
+        tunnel.complete(Optional.empty());
+        return tunnel.join();
+    }
+
+    /** Makes a search the one for its peer, or returns the one that is still running. */
+    private synchronized @Nullable Upgrade claim(Upgrade search) {
+        Upgrade last = upgrades.get(search.peer.workerId());
+        if (last != null && last.isRunning()) {
+            return last;
+        }
+        remember(search);
+        return null;
     }
 
     /** Takes part in a peer's upgrade of its link to this worker. */
@@ -191,7 +247,7 @@ final class DirectLinks implements AutoCloseable {
     /** Receives a connection that a peer has opened for this worker to send on. */
     void onDialBack(String peerId, SocketLink socket) {
         Upgrade upgrade = upgrades.get(peerId);
-        if (upgrade == null || !upgrade.running) {
+        if (upgrade == null || !upgrade.isRunning()) {
             socket.abort();
             return;
         }
@@ -250,7 +306,7 @@ final class DirectLinks implements AutoCloseable {
             LOG.info("No direct path to {} was found; the link stays on the relay", upgrade.peer);
         } finally {
             upgrade.endedNanos = time.nanoTime();
-            upgrade.running = false;
+            upgrade.ended.countDown();
         }
     }
 
@@ -504,10 +560,14 @@ final class DirectLinks implements AutoCloseable {
                 socket,
                 new LinkOffer(options.workerId(), upgrade.peer, options.remoteCodecs()),
                 kind,
+                upgrade.tunnel != null,
                 direct -> {
-                    if (outbound.moveTo(direct)) {
+                    if (upgrade.tunnel == null
+                            ? outbound.moveTo(direct)
+                            : upgrade.tunnel.complete(Optional.of(new DirectTunnel(socket)))) {
                         LOG.info(
-                                "The link to worker {} is direct now: {}",
+                                "The {} worker {} is direct now: {}",
+                                upgrade.tunnel == null ? "link to" : "download from",
                                 upgrade.peer.workerId(),
                                 LinkKinds.name(kind));
                         upgrade.moved.countDown();

@@ -198,9 +198,10 @@ final class InboundLink implements SocketLink.Owner {
         }
         HiddenCodec chosen = chooseCodec(hello);
         standby = hello.getStandby();
+        boolean tunnel = standby && hello.getTunnel();
         if (standby) {
             // The sender may first wait for its relayed connection to be welcomed.
-            abortUnless(() -> activationReceived, 2 * service.helloTimeoutMillis());
+            abortUnless(() -> tunnel || activationReceived, 2 * service.helloTimeoutMillis());
         } else if (!service.register(id, this)) {
             throw linkLimitReached();
         }
@@ -214,9 +215,14 @@ final class InboundLink implements SocketLink.Owner {
                                         .setWorkerId(service.workerId())
                                         .setCodec(Wire.toWire(chosen))
                                         .setPipelining(true)
+                                        .setTunnel(tunnel)
                                         .setLevel(LinkLevel.OURS))
                         .build());
-        socket.request();
+        if (tunnel) {
+            service.serve(new DirectTunnel(socket));
+        } else {
+            socket.request();
+        }
     }
 
     /** With TLS, the id in the hello must match the peer's certificate. */

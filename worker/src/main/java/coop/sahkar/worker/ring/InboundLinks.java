@@ -2,15 +2,23 @@ package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.Semaphore;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** The links that other workers have opened to this worker. */
 final class InboundLinks {
+    private static final int MAX_TUNNELS = 16;
+
+    private final Semaphore tunnels = new Semaphore(MAX_TUNNELS);
+    private volatile @Nullable InetSocketAddress localAddress;
     private final Time time;
     private final RingOptions options;
     private final SessionDirectory directory;
@@ -54,6 +62,28 @@ final class InboundLinks {
 
     void onDialBack(String peerId, SocketLink socket) {
         dialBackHandler.accept(peerId, socket);
+    }
+
+    void setLocalAddress(InetSocketAddress address) {
+        localAddress = address;
+    }
+
+    /** Connects a peer's tunnel to this worker's own port, which authenticates the peer again. */
+    void serve(DirectTunnel tunnel) {
+        InetSocketAddress address = localAddress;
+        if (address == null || !tunnels.tryAcquire()) {
+            tunnel.close();
+            return;
+        }
+        Thread.startVirtualThread(() -> {
+            try {
+                tunnel.carry(new Socket(address.getAddress(), address.getPort()));
+            } catch (IOException _) {
+                tunnel.close(); // this worker is closing
+            } finally {
+                tunnels.release();
+            }
+        });
     }
 
     @Nullable InboundLink find(String sender) {

@@ -2,6 +2,7 @@ package coop.sahkar.worker.ring;
 
 import coop.sahkar.base.net.Traffic;
 import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
@@ -98,9 +99,11 @@ public final class Ring implements AutoCloseable {
         server = started;
         InetAddress bindAddress = bind.getAddress();
         boolean wildcard = bindAddress == null || bindAddress.isAnyLocalAddress();
-        links.setLocalAddress(
+        InetSocketAddress local =
                 new InetSocketAddress(
-                        wildcard ? InetAddress.getLoopbackAddress() : bindAddress, started.port()));
+                        wildcard ? InetAddress.getLoopbackAddress() : bindAddress, started.port());
+        links.setLocalAddress(local);
+        service.setLocalAddress(local);
         var _ =
                 scheduler.scheduleWithFixedDelay(
                         directory::closeIdleSessions,
@@ -173,6 +176,16 @@ public final class Ring implements AutoCloseable {
         Optional<OutboundLink> link = Optional.ofNullable(links.existingLink(peer));
         link.ifPresent(OutboundLink::ping);
         return link.map(OutboundLink::status);
+    }
+
+    /**
+     * Looks for a direct connection for a download from a relayed worker. Blocks; empty if there is
+     * none.
+     */
+    public Optional<DirectTunnel> openTunnel(RelayEndpoint source) {
+        return Optional.ofNullable(direct)
+                .flatMap(upgrades ->
+                        upgrades.openTunnel(new PeerAddress(source.workerId(), source.toString())));
     }
 
     public RingCounters counters() {

@@ -17,16 +17,23 @@ record Standby(SocketLink socket, LinkOffer offer, LinkWelcome welcome, LinkKind
     /**
      * Sends the hello on a connected socket.
      *
+     * @param tunnel whether to ask for a {@link DirectTunnel} instead, which older peers lack
      * @param onWelcome receives the connection, and must take it over or close it
      */
     static void open(
-            SocketLink socket, LinkOffer offer, LinkKind kind, Consumer<Standby> onWelcome) {
+            SocketLink socket,
+            LinkOffer offer,
+            LinkKind kind,
+            boolean tunnel,
+            Consumer<Standby> onWelcome) {
         socket.setOwner(
                 new SocketLink.Owner() {
                     @Override
                     public void onMessage(byte[] bytes) {
                         LinkWelcome welcome = LinkOffer.parseReply(bytes).getWelcome();
-                        if (welcome.getPipelining() && offer.check(welcome).isEmpty()) {
+                        if (welcome.getPipelining()
+                                && welcome.getTunnel() == tunnel
+                                && offer.check(welcome).isEmpty()) {
                             onWelcome.accept(new Standby(socket, offer, welcome, kind));
                         } else {
                             socket.abort();
@@ -40,7 +47,11 @@ record Standby(SocketLink socket, LinkOffer offer, LinkWelcome welcome, LinkKind
                 });
         socket.send(
                 RingMessage.newBuilder()
-                        .setHello(offer.hello().setStandby(true).setPadding(PADDING))
+                        .setHello(
+                                offer.hello()
+                                        .setStandby(true)
+                                        .setTunnel(tunnel)
+                                        .setPadding(PADDING))
                         .build());
         socket.request();
     }

@@ -90,6 +90,19 @@ public final class Traffic {
         }
     }
 
+    /**
+     * Stops counting and limiting a connection, because it carries calls that are counted and
+     * limited where they end.
+     */
+    public static void exempt(ChannelPipeline pipeline) {
+        pipeline.toMap().values().stream()
+                .filter(handler ->
+                        handler instanceof Counter
+                                || handler instanceof Slicer
+                                || handler instanceof GlobalTrafficShapingHandler)
+                .forEach(pipeline::remove);
+    }
+
     /** Cancels out the inbound end of a link from this worker to itself, which uses no network. */
     public void onLinkToSelf(ChannelPipeline pipeline) {
         pipeline.addFirst(new Counter(-1));

@@ -1,5 +1,6 @@
 package coop.sahkar.base.relay;
 
+import coop.sahkar.base.Backoff;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.OfferAccepted;
@@ -15,10 +16,12 @@ import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.security.SecureRandom;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,8 +33,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class RelayListener {
     private static final Logger LOG = LoggerFactory.getLogger(RelayListener.class);
-    private static final long INITIAL_BACKOFF_MILLIS = 200;
-    private static final long MAX_BACKOFF_MILLIS = 10_000;
+    private static final Backoff BACKOFF = new Backoff(200, 10_000);
     private static final int CONNECT_TIMEOUT_MILLIS = 2_000;
 
     private final Time time;
@@ -42,7 +44,8 @@ public final class RelayListener {
     private final RelayedSockets sockets;
     private final ScheduledExecutorService executor;
     private final ManagedChannel channel;
-    private long backoffMillis = INITIAL_BACKOFF_MILLIS;
+    private final RandomGenerator jitter = new SecureRandom();
+    private int failures;
     private @Nullable Future<?> retry;
     private volatile boolean closed;
 
@@ -104,15 +107,18 @@ public final class RelayListener {
         registration.onLost(status);
         LOG.info("Lost the relay at {}: {}; reconnecting", coordinator, SpokenStatus.of(status));
         try {
-            retry = executor.schedule(this::attach, backoffMillis, TimeUnit.MILLISECONDS);
+            retry =
+                    executor.schedule(
+                            this::attach,
+                            BACKOFF.millis(++failures, jitter),
+                            TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             LOG.debug("the worker is closing");
         }
-        backoffMillis = Math.min(MAX_BACKOFF_MILLIS, backoffMillis * 2);
     }
 
     private void onMessage(RelayCall message) {
-        backoffMillis = INITIAL_BACKOFF_MILLIS;
+        failures = 0;
         if (message.hasAccepted()) {
             registration.onAccepted(message.getAccepted());
         } else {

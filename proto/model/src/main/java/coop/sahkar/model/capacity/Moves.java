@@ -16,6 +16,9 @@ public final class Moves {
     /** Empty if the model is on its target, or its explanation already tells of its load. */
     public static Optional<String> describe(ModelCoverage model) {
         ModelMove move = model.getMove();
+        if (isRefused(model)) {
+            return Optional.of("Its next placement is refused as unsafe; see 'sahkar doctor'.");
+        }
         if (!model.hasMove() || (model.getMissingCount() > 0 && move.getMaxWaitMillis() == 0)) {
             return Optional.empty();
         }
@@ -45,6 +48,11 @@ public final class Moves {
                         + ": "
                         + state
                         + (millis == 0 ? "." : " (at most " + SpokenTime.of(millis) + " more)."));
+    }
+
+    /** True if the model's move is blocked, because the planner's safety check fails. */
+    public static boolean isRefused(ModelCoverage model) {
+        return model.getMove().getState().equals("refused");
     }
 
     /** Returns the JSON fields of a model's move; null if it has none. */

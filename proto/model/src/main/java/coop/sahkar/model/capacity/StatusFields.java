@@ -6,6 +6,7 @@ import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RelayUsage;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
 import coop.sahkar.proto.v1.ShardReport;
@@ -37,6 +38,7 @@ public final class StatusFields {
         fields.put("models", status.getModelsList().stream().map(StatusFields::model).toList());
         fields.put("repairs", repairs(status.getRepairs()));
         fields.put("audits", audits(status.getAudits()));
+        fields.put("relay", relay(status.getRelay()));
         return fields;
     }
 
@@ -55,6 +57,7 @@ public final class StatusFields {
         fields.put("owner_verified", worker.getOwnerVerified());
         fields.put("present", worker.getPresent());
         fields.put("leaving", worker.getLeaving());
+        fields.put("unsteady", worker.getUnsteady());
         fields.put("excluded", worker.getExcluded());
         fields.put("quarantined", worker.getQuarantined());
         fields.put("on_probation", worker.getOnProbation());
@@ -132,6 +135,17 @@ public final class StatusFields {
         fields.put("pinned", model.getPinned());
         fields.put("vision", model.getVision());
         fields.put("coordinator_has_copy", model.getCopy().getComplete());
+        return fields;
+    }
+
+    private static Map<String, Object> relay(RelayUsage usage) {
+        Map<String, Object> fields = new LinkedHashMap<>();
+        fields.put("token_bytes", usage.getTokenBytes());
+        fields.put("request_bytes", usage.getRequestBytes());
+        fields.put("download_bytes", usage.getDownloadBytes());
+        fields.put("budget_bytes", usage.getBudgetBytes());
+        fields.put("refuses_downloads", usage.getRefusesDownloads());
+        fields.put("refuses_tokens", usage.getRefusesTokens());
         return fields;
     }
 

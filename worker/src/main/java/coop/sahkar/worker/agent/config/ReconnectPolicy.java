@@ -17,6 +17,15 @@ public record ReconnectPolicy(Backoff lost, Backoff refused) {
     public static final ReconnectPolicy DEFAULT =
             new ReconnectPolicy(new Backoff(500, 4_000), new Backoff(30_000, 600_000));
 
+    /** Returns a copy that backs off for longer, if a large pool's coordinator asks for that. */
+    public ReconnectPolicy withMaxLostMillis(long millis) {
+        return new ReconnectPolicy(
+                new Backoff(
+                        lost.firstMillis(),
+                        Math.max(lost.maxMillis(), Math.min(millis, refused.firstMillis()))),
+                refused);
+    }
+
     /** The backoff after a rejection of this kind. */
     public Backoff after(Problem.Kind refusal) {
         return refusal == Problem.Kind.NOT_LEADER ? lost : refused;

@@ -20,6 +20,7 @@ import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
+import io.grpc.Channel;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
@@ -55,7 +56,7 @@ final class ControlLink {
     private final Supplier<WorkerReport.Builder> reports;
     private final ControlEvents events;
     private final ScheduledExecutorService executor;
-    private final ReconnectPolicy reconnectPolicy;
+    private ReconnectPolicy reconnectPolicy;
     private final RandomGenerator random;
     private final ManagedChannel channel;
 
@@ -107,6 +108,10 @@ final class ControlLink {
 
     void start() {
         attach();
+    }
+
+    Channel channel() {
+        return channel;
     }
 
     /** Reports a state change immediately. */
@@ -301,6 +306,7 @@ final class ControlLink {
             cancelTimers();
             welcomed = true;
             failures = 0;
+            reconnectPolicy = reconnectPolicy.withMaxLostMillis(welcome.getMaxBackoffMillis());
             loggedReasons.clear();
             int interval =
                     Math.clamp(

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent.control;
 
+import com.google.common.collect.Maps;
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.proto.Limits;
@@ -18,12 +19,14 @@ import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.worker.agent.config.DetachCause;
 import coop.sahkar.worker.agent.config.ReconnectPolicy;
+import io.grpc.Channel;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -59,7 +62,7 @@ public final class ControlLinks implements AutoCloseable {
     private final Set<String> seeds = new LinkedHashSet<>();
     private final Map<String, List<String>> advertised = new LinkedHashMap<>();
     private final Set<String> attached = ConcurrentHashMap.newKeySet();
-    private volatile List<String> known = List.of();
+    private volatile Map<String, Channel> channels = Map.of();
 
     /** The advertised addresses of coordinators that this worker reaches over loopback. */
     private final Set<String> bypassed = new LinkedHashSet<>();
@@ -116,7 +119,15 @@ public final class ControlLinks implements AutoCloseable {
 
     /** Returns all known coordinators as host:port, attached ones first. */
     public List<String> known() {
-        return known;
+        return List.copyOf(channels.keySet());
+    }
+
+    /**
+     * Returns their channels in the same order, so that other calls need no TLS handshake of their
+     * own.
+     */
+    public Map<String, Channel> channels() {
+        return channels;
     }
 
     /** True if at least one coordinator has accepted this worker. */
@@ -176,7 +187,9 @@ public final class ControlLinks implements AutoCloseable {
         List<String> ordered = new ArrayList<>(links.keySet());
         ordered.removeAll(aliases.keySet());
         ordered.sort(Comparator.comparing(coordinator -> !attached.contains(coordinator)));
-        known = List.copyOf(ordered);
+        channels =
+                Maps.toMap(
+                        ordered, address -> Objects.requireNonNull(links.get(address)).channel());
     }
 
     /** The way over the public address is slower, and many routers have none from inside. */

@@ -2,17 +2,16 @@ package coop.sahkar.worker.agent.control;
 
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.InvitationLink;
-import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GetCheckpointResponse;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
-import io.grpc.ManagedChannel;
+import io.grpc.Channel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
@@ -32,7 +31,7 @@ public final class RecordMonitor implements AutoCloseable {
     private static final int MAX_RESPONSE_BYTES = 8 * 1024;
 
     private final RecordWitness witness;
-    private final Transport transport;
+    private final Supplier<Map<String, Channel>> coordinators;
     private final Time time;
     private final ScheduledExecutorService scheduler;
 
@@ -43,10 +42,13 @@ public final class RecordMonitor implements AutoCloseable {
      * Starts the monitor.
      *
      * @param data the worker's data directory
-     * @param coordinators all known coordinators as host:port
+     * @param coordinators the channels to all known coordinators, by host:port
      */
     public RecordMonitor(
-            Path data, Supplier<List<String>> coordinators, Transport transport, Time time) {
+            Path data,
+            Supplier<Map<String, Channel>> coordinators,
+            Transport transport,
+            Time time) {
         this.witness =
                 new RecordWitness(
                         new CheckpointFiles(data),
@@ -54,12 +56,12 @@ public final class RecordMonitor implements AutoCloseable {
                                 .tls()
                                 .map(tls -> InvitationLink.pinOf(tls.credentials().authority()))
                                 .orElse(""));
-        this.transport = transport;
+        this.coordinators = coordinators;
         this.time = time;
         this.scheduler = time.newScheduler("record");
         var _ =
                 scheduler.scheduleWithFixedDelay(
-                        () -> coordinators.get().forEach(this::check),
+                        () -> coordinators.get().keySet().forEach(this::check),
                         INTERVAL_MINUTES,
                         INTERVAL_MINUTES,
                         TimeUnit.MINUTES);
@@ -90,8 +92,12 @@ public final class RecordMonitor implements AutoCloseable {
 
     /** Returns false if a retry may help: a starting pool has no quorum or no record yet. */
     private boolean check(String coordinator) {
+        Channel channel = coordinators.get().get(coordinator);
+        if (channel == null) {
+            return false;
+        }
         try {
-            GetCheckpointResponse response = fetch(coordinator);
+            GetCheckpointResponse response = fetch(channel);
             witness.check(response, coordinator + " at " + Instant.ofEpochMilli(time.unixMillis()));
             return response.hasCheckpoint();
         } catch (StatusRuntimeException e) {
@@ -108,19 +114,11 @@ public final class RecordMonitor implements AutoCloseable {
         return true;
     }
 
-    private GetCheckpointResponse fetch(String coordinator) {
-        ManagedChannel channel =
-                transport
-                        .to(coordinator, PeerRule.COORDINATOR)
-                        .maxInboundMessageSize(MAX_RESPONSE_BYTES)
-                        .build();
-        try {
-            return PublicRecordGrpc.newBlockingStub(channel)
-                    .withDeadlineAfter(time.stretch(TIMEOUT_SECONDS), TimeUnit.SECONDS)
-                    .getCheckpoint(witness.request());
-        } finally {
-            channel.shutdownNow();
-        }
+    private GetCheckpointResponse fetch(Channel channel) {
+        return PublicRecordGrpc.newBlockingStub(channel)
+                .withMaxInboundMessageSize(MAX_RESPONSE_BYTES)
+                .withDeadlineAfter(time.stretch(TIMEOUT_SECONDS), TimeUnit.SECONDS)
+                .getCheckpoint(witness.request());
     }
 
     /** Interrupts a running check, and waits so that no file is written afterwards. */

@@ -8,8 +8,6 @@ import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.tls.PeerRule;
-import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RepairRequest;
 import coop.sahkar.proto.v1.RoutesGrpc;
@@ -19,12 +17,10 @@ import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.head.RouteRequest;
 import coop.sahkar.worker.ring.SessionDirectory;
-import io.grpc.ManagedChannel;
+import io.grpc.Channel;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.Iterator;
-import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -36,37 +32,29 @@ import org.jspecify.annotations.Nullable;
  * Requests a replacement route from the coordinators, trying each in turn until one replies.
  * Thread-safe and non-blocking.
  */
-public final class RepairClient implements RouteProvider, AutoCloseable {
+public final class RepairClient implements RouteProvider {
     /** A coordinator that does not reply within this time is skipped. */
     private static final long TIMEOUT_MILLIS = 1_500;
 
     private final Time time;
-    private final Supplier<List<String>> coordinators;
+    private final Supplier<Map<String, Channel>> coordinators;
     private final SessionDirectory directory;
-    private final Transport transport;
-    private final Map<String, ManagedChannel> channels = new LinkedHashMap<>(); // guarded by itself
-    private boolean closed; // guarded by channels
 
     /**
      * Creates a client.
      *
-     * @param coordinators all known coordinators as host:port, in order of preference
-     * @param transport opens connections to them
+     * @param coordinators the channels to all known coordinators, in order of preference
      */
     public RepairClient(
-            Supplier<List<String>> coordinators,
-            SessionDirectory directory,
-            Transport transport,
-            Time time) {
+            Supplier<Map<String, Channel>> coordinators, SessionDirectory directory, Time time) {
         this.time = time;
         this.coordinators = coordinators;
         this.directory = directory;
-        this.transport = transport;
     }
 
     @Override
     public void requestRoute(RouteRequest request, Consumer<RerouteResult> callback) {
-        tryNext(request, coordinators.get().iterator(), callback, null);
+        tryNext(request, coordinators.get().values().iterator(), callback, null);
     }
 
     private static RepairRequest toWire(RouteRequest request) {
@@ -78,43 +66,20 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
                 .build();
     }
 
-    /** Connects to a coordinator in advance, so that a repair does not wait for the handshake. */
-    public void connect(String coordinator) {
-        ManagedChannel channel = channel(coordinator);
-        if (channel != null) {
-            var _ = channel.getState(true);
-        }
-    }
-
     private void tryNext(
             RouteRequest request,
-            Iterator<String> remaining,
+            Iterator<Channel> remaining,
             Consumer<RerouteResult> callback,
             @Nullable Problem lastProblem) {
-        ManagedChannel channel = remaining.hasNext() ? channel(remaining.next()) : null;
-        if (channel == null) {
+        if (!remaining.hasNext()) {
             callback.accept(
                     new RerouteResult.Unavailable(
                             lastProblem == null ? noCoordinator() : lastProblem));
             return;
         }
-        RoutesGrpc.newStub(channel)
+        RoutesGrpc.newStub(remaining.next())
                 .withDeadlineAfter(time.stretch(TIMEOUT_MILLIS), TimeUnit.MILLISECONDS)
                 .repair(toWire(request), new ReplyObserver(request, remaining, callback));
-    }
-
-    private @Nullable ManagedChannel channel(String coordinator) {
-        synchronized (channels) {
-            return closed
-                    ? null
-                    : channels.computeIfAbsent(
-                            coordinator,
-                            address ->
-                                    transport
-                                            .to(address, PeerRule.COORDINATOR)
-                                            .directExecutor()
-                                            .build());
-        }
     }
 
     private static Problem noCoordinator() {
@@ -141,13 +106,13 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
     /** Handles one coordinator's reply. */
     private final class ReplyObserver implements StreamObserver<RepairReply> {
         private final RouteRequest request;
-        private final Iterator<String> remaining;
+        private final Iterator<Channel> remaining;
         private final Consumer<RerouteResult> callback;
         private final AtomicBoolean handled = new AtomicBoolean();
 
         ReplyObserver(
                 RouteRequest request,
-                Iterator<String> remaining,
+                Iterator<Channel> remaining,
                 Consumer<RerouteResult> callback) {
             this.request = request;
             this.remaining = remaining;
@@ -215,15 +180,6 @@ public final class RepairClient implements RouteProvider, AutoCloseable {
             if (handled.compareAndSet(false, true)) {
                 tryNext(request, remaining, callback, null);
             }
-        }
-    }
-
-    @Override
-    public void close() {
-        synchronized (channels) {
-            closed = true;
-            channels.values().forEach(ManagedChannel::shutdownNow);
-            channels.clear();
         }
     }
 }

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.proto.record.Merkle;
+import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GetCheckpointRequest;
@@ -13,6 +14,7 @@ import coop.sahkar.proto.v1.GetCheckpointResponse;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
+import io.grpc.ManagedChannel;
 import io.grpc.Server;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -28,7 +30,7 @@ import java.security.KeyPairGenerator;
 import java.security.Signature;
 import java.time.Duration;
 import java.util.HexFormat;
-import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -148,9 +150,11 @@ class RecordWitnessTest {
                         .build()
                         .start();
         String address = "127.0.0.1:" + server.getPort();
+        ManagedChannel channel = Transport.OPEN.to(address, PeerRule.COORDINATOR).build();
         try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
                 RecordMonitor monitor =
-                        new RecordMonitor(data, () -> List.of(address), Transport.OPEN, time)) {
+                        new RecordMonitor(
+                                data, () -> Map.of(address, channel), Transport.OPEN, time)) {
             monitor.onAttached(address);
             time.awaitScheduled(2);
             time.advance(Duration.ofMinutes(59));
@@ -161,6 +165,7 @@ class RecordWitnessTest {
             time.advance(Duration.ofMinutes(1));
             assertThat(files().alarm()).get().asString().contains("rewritten");
         } finally {
+            channel.shutdownNow();
             server.shutdownNow();
         }
     }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent.control;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.common.collect.Maps;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -10,6 +11,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RepairRequest;
@@ -22,6 +24,7 @@ import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.stage.StageInbox;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
+import io.grpc.ManagedChannel;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
@@ -30,7 +33,9 @@ import java.net.InetSocketAddress;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -76,18 +81,21 @@ class RepairClientTest {
                         PoolClock.from(TestDefaults.TIME));
         directory.register("m@0", new StageShape(SPAN, 2, 8, 258, 64, 4, 16), new Discarding());
         CompletableFuture<RerouteResult> result = new CompletableFuture<>();
-        try (RepairClient client =
-                new RepairClient(
-                        () -> List.of(coordinators),
-                        directory,
-                        Transport.OPEN,
-                        TestDefaults.TIME)) {
+        Map<String, ManagedChannel> channels =
+                Maps.toMap(
+                        List.of(coordinators),
+                        address -> Transport.OPEN.to(address, PeerRule.COORDINATOR).build());
+        RepairClient client =
+                new RepairClient(() -> new LinkedHashMap<>(channels), directory, TestDefaults.TIME);
+        try {
             Problem cause = Problem.of(Problem.Kind.WORKER_LOST, "The tail was lost.");
             client.requestRoute(
                     new RouteRequest(
                             ticket(1, extendedSampling), Set.of(), cause, List.of(), false),
                     result::complete);
             return result.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
+        } finally {
+            channels.values().forEach(ManagedChannel::shutdownNow);
         }
     }
 
