@@ -4,6 +4,10 @@ import coop.sahkar.coordinator.state.rules.Transition;
 
 /** All limits of the gateway. Limits on wire messages are in the proto module's {@code Limits}. */
 public final class GatewayLimits {
+    /** The heap in units of 512 MiB, for the caches that grow with it. */
+    private static final int HEAP_UNITS =
+            Math.clamp(Math.round(Runtime.getRuntime().maxMemory() / (512.0 * 1024 * 1024)), 1, 32);
+
     /** The size of a request that may have images; over HTTP, a larger one gets status 413. */
     public static final int MAX_REQUEST_BYTES = 32 * 1024 * 1024;
 
@@ -141,13 +145,13 @@ public final class GatewayLimits {
     public static final int MAX_SCHEMA_DEPTH = 128;
 
     /** Responses of {@code /v1/responses} stored so that callers can continue from them. */
-    public static final int MAX_STORED_RESPONSES = 1024;
+    public static final int MAX_STORED_RESPONSES = 1024 * HEAP_UNITS;
 
     /** The size of one stored response with its conversation: about 500,000 tokens. */
     public static final int MAX_STORED_RESPONSE_BYTES = 2 * 1024 * 1024;
 
     /** The total size of all stored responses; a message that several of them share counts once. */
-    public static final long MAX_RESPONSE_STORE_BYTES = 16L * 1024 * 1024;
+    public static final long MAX_RESPONSE_STORE_BYTES = 16L * 1024 * 1024 * HEAP_UNITS;
 
     /** The image files of all stored responses, which the two limits above do not count. */
     public static final int MAX_STORED_IMAGE_BYTES = 24 * 1024 * 1024;
@@ -176,7 +180,7 @@ public final class GatewayLimits {
     public static final int BUFFERED_HEADERS_MILLIS = 45_000;
 
     /** Cached connections to heads. */
-    public static final int MAX_HEAD_CHANNELS = 256;
+    public static final int MAX_HEAD_CHANNELS = 512 * HEAP_UNITS;
 
     /** The flow control window: bytes of events that a head may send ahead of a slow client. */
     public static final int HEAD_WINDOW_BYTES = 64 * 1024;

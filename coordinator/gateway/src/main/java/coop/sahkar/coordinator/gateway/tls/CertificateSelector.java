@@ -12,6 +12,7 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import io.netty.util.concurrent.Future;
+import io.netty.util.concurrent.Promise;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
@@ -23,20 +24,24 @@ import org.jspecify.annotations.Nullable;
  * HTTP.
  *
  * <p>Armeria selects a context by SNI alone, but nodes and browsers use the same name. This handler
- * therefore sits before Armeria's {@link SniHandler}. For a node it only removes itself. Otherwise
- * it lets that handler finish, since nothing else cancels its timeout, and replaces the {@link
- * SslHandler} that it installs before any byte gets there.
+ * therefore sits before Armeria's {@link SniHandler}. For a node it only removes itself, once the
+ * {@link HandshakeQueue} allows. Otherwise it lets that handler finish, since nothing else cancels
+ * its timeout, and replaces the {@link SslHandler} that it installs before any byte gets there.
  */
 final class CertificateSelector extends SslClientHelloHandler<Optional<SslContext>> {
     private static final int MAX_HELLO_BYTES = 64 * 1024;
 
     private final Function<ClientHello, @Nullable SslContext> contexts;
     private final Supplier<String> baseUrl;
+    private final HandshakeQueue nodes;
     private boolean firstBytes = true;
 
     private CertificateSelector(
-            Function<ClientHello, @Nullable SslContext> contexts, Supplier<String> baseUrl) {
+            Function<ClientHello, @Nullable SslContext> contexts,
+            Supplier<String> baseUrl,
+            HandshakeQueue nodes) {
         super(MAX_HELLO_BYTES);
+        this.nodes = nodes;
         this.contexts = contexts;
         this.baseUrl = baseUrl;
     }
@@ -50,8 +55,10 @@ final class CertificateSelector extends SslClientHelloHandler<Optional<SslContex
     static void install(
             ChannelPipeline pipeline,
             Function<ClientHello, @Nullable SslContext> contexts,
-            Supplier<String> baseUrl) {
-        pipeline.addBefore(sniName(pipeline), null, new CertificateSelector(contexts, baseUrl));
+            Supplier<String> baseUrl,
+            HandshakeQueue nodes) {
+        pipeline.addBefore(
+                sniName(pipeline), null, new CertificateSelector(contexts, baseUrl, nodes));
     }
 
     private static String sniName(ChannelPipeline pipeline) {
@@ -61,6 +68,11 @@ final class CertificateSelector extends SslClientHelloHandler<Optional<SslContex
     @Override
     protected void decode(ChannelHandlerContext ctx, ByteBuf in, List<Object> out)
             throws Exception {
+        if (in.readableBytes() > 2 * MAX_HELLO_BYTES) {
+            in.skipBytes(in.readableBytes());
+            var _ = ctx.close(); // it keeps sending while it waits in the queue
+            return;
+        }
         byte first = in.getByte(in.readerIndex());
         boolean plainHttp = firstBytes && first >= 'A' && first <= 'Z';
         firstBytes = false;
@@ -78,13 +90,23 @@ final class CertificateSelector extends SslClientHelloHandler<Optional<SslContex
     @Override
     protected Future<Optional<SslContext>> lookup(
             ChannelHandlerContext ctx, @Nullable ByteBuf hello) {
-        return ctx.executor()
-                .newSucceededFuture(
-                        Optional.ofNullable(hello).flatMap(ClientHello::parse).map(contexts));
+        Optional<SslContext> context =
+                Optional.ofNullable(hello).flatMap(ClientHello::parse).map(contexts);
+        if (context.isPresent()) {
+            return ctx.executor().newSucceededFuture(context);
+        }
+        Promise<Optional<SslContext>> turn = ctx.executor().newPromise();
+        nodes.submit(ctx.executor(), () -> turn.trySuccess(context), () -> turn.cancel(false));
+        return turn;
     }
 
     @Override
     protected void onLookupComplete(ChannelHandlerContext ctx, Future<Optional<SslContext>> found) {
+        if (found.isCancelled() || !ctx.channel().isActive()) {
+            internalBuffer().skipBytes(actualReadableBytes());
+            var _ = ctx.close();
+            return;
+        }
         ChannelPipeline pipeline = ctx.pipeline();
         found.getNow()
                 .ifPresent(context ->

@@ -58,6 +58,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
     private final @Nullable CertificateProvider provider;
     private final @Nullable SslContext poolContext;
     private final PeriodicTask loop;
+    private final HandshakeQueue handshakes;
 
     // Owned by the scheduler's thread:
     private @Nullable ServerCertificate reportedCertificate;
@@ -71,6 +72,9 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
         this.publicHost = address == null ? null : address.host();
         this.baseUrl = () -> options.baseUrl(pool);
         this.responder = new ChallengeResponder(time);
+        this.handshakes =
+                new HandshakeQueue(
+                        Math.ceilDiv(Runtime.getRuntime().availableProcessors(), 2), time);
         this.poolContext = tls == null ? null : poolContext(tls);
         this.loop = new PeriodicTask("public-certificate", time);
         this.provider =
@@ -187,7 +191,7 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
 
     /** Adds certificate selection and the HTTP redirect to a new connection of the TLS port. */
     public void install(ChannelPipeline pipeline) {
-        CertificateSelector.install(pipeline, this::select, baseUrl);
+        CertificateSelector.install(pipeline, this::select, baseUrl, handshakes);
     }
 
     /** Returns null for the context of nodes. */
@@ -241,5 +245,6 @@ public final class PublicCertificates implements MeterBinder, AutoCloseable {
     @Override
     public void close() {
         loop.close();
+        handshakes.close();
     }
 }
