@@ -11,7 +11,9 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.Deque;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -39,7 +41,7 @@ public final class LeaseTable {
 
     private final int timeoutFactor;
     private long awaitStartMillis;
-    private final SortedMap<String, Lease> leases = new TreeMap<>();
+    private final Map<String, Lease> leases = new LinkedHashMap<>();
     private final SortedMap<String, SortedSet<String>> holders = new TreeMap<>();
     private long nextStreamId = 1;
 
@@ -109,7 +111,7 @@ public final class LeaseTable {
         lease.open = true;
         lease.leaving = false;
         lease.donor = lease.donor.withPause(false, 0);
-        lease.traits = traits;
+        lease.traits = traits.withStay(lease.traits.stayMillis());
         lease.tailKey = ByteString.EMPTY;
         lease.lastHeardMillis = nowMillis;
         lease.attachedAtMillis.add(nowMillis);
@@ -216,7 +218,14 @@ public final class LeaseTable {
     public synchronized void setTraits(String workerId, long streamId, WorkerTraits traits) {
         Lease lease = currentLease(workerId, streamId);
         if (lease != null) {
-            lease.traits = traits;
+            lease.traits = traits.withStay(lease.traits.stayMillis());
+        }
+    }
+
+    synchronized void setStay(String workerId, long millis) {
+        Lease lease = leases.get(workerId);
+        if (lease != null) {
+            lease.traits = lease.traits.withStay(millis);
         }
     }
 
@@ -412,6 +421,7 @@ public final class LeaseTable {
                 absences.add(new Absence(id, lease.lastHeardMillis, silent, lease.servedModels));
             }
         });
+        absences.sort(Comparator.comparing(Absence::workerId));
         return absences;
     }
 

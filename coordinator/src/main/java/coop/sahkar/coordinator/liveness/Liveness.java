@@ -28,6 +28,7 @@ public final class Liveness {
 
     private final PoolView pool;
     private final LeaseTable leases;
+    private final AvailabilityHistory availability;
     private final LongSupplier clockMillis;
     private final PlannedPrefetches prefetches = new PlannedPrefetches();
     private final CheckBoard checks = new CheckBoard();
@@ -42,6 +43,7 @@ public final class Liveness {
     public Liveness(PoolView pool, LeaseTable leases, LongSupplier clockMillis) {
         this.pool = pool;
         this.leases = leases;
+        this.availability = new AvailabilityHistory(leases);
         this.clockMillis = clockMillis;
     }
 
@@ -163,6 +165,10 @@ public final class Liveness {
 
     public PlannedPrefetches prefetches() {
         return prefetches;
+    }
+
+    public AvailabilityHistory availability() {
+        return availability;
     }
 
     public CheckBoard checks() {

@@ -4,9 +4,9 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.Policy;
 
 /**
- * The intervals that grow with a pool. A scan is any work over all workers: a placement tick, a
- * status, a round of assignments. Its cost and its interval both grow with their number, so its
- * share of a core does not. A small pool scans whenever it is asked to.
+ * The intervals and limits that grow with a pool. A scan is any work over all workers: a placement
+ * tick, a status, a round of assignments. Its cost and its interval both grow with their number, so
+ * its share of a core does not. A small pool scans whenever it is asked to.
  *
  * @param workers the number of registered workers
  */
@@ -22,8 +22,21 @@ public record PoolScale(int workers) {
 
     private static final long MAX_RECONNECT_MILLIS = 5 * 60_000;
 
+    /** A worker retries at least this often while it is awaited. */
+    private static final int MIN_RECONNECT_ATTEMPTS = 20;
+
+    private static final int GENERATIONS_PER_WORKER = 2;
+
+    /** A generation's buffers and connections; its request has a budget of its own. */
+    private static final long HEAP_BYTES_PER_GENERATION = 512 * 1024;
+
     public static PoolScale of(PoolState state) {
         return new PoolScale(state.workers().size());
+    }
+
+    /** Returns the scale of the workers that have shards. */
+    public static PoolScale placed(PoolState state) {
+        return new PoolScale(state.placement().assignments().size());
     }
 
     public boolean isLarge() {
@@ -54,5 +67,32 @@ public record PoolScale(int workers) {
         return isLarge()
                 ? Math.min(MAX_RECONNECT_MILLIS, workers * RECONNECT_MILLIS_PER_WORKER)
                 : 0;
+    }
+
+    /** Returns a worker's longest backoff, which keeps the rate of all attempts level. */
+    public int maxBackoffMillis() {
+        return (int) (reconnectMillis() / MIN_RECONNECT_ATTEMPTS);
+    }
+
+    /** Returns how many generations a coordinator runs at once. A changed setting stays. */
+    public int maxRunning(Policy policy, long heapBytes) {
+        return scaled(
+                policy.maxConcurrentGenerations(),
+                Policy.INITIAL.maxConcurrentGenerations(),
+                heapBytes);
+    }
+
+    /** The same for the generations in its queue. */
+    public int maxWaiting(Policy policy, long heapBytes) {
+        return scaled(
+                policy.maxWaitingGenerations(), Policy.INITIAL.maxWaitingGenerations(), heapBytes);
+    }
+
+    private int scaled(int setting, int initial, long heapBytes) {
+        long capacity =
+                Math.min(
+                        (long) GENERATIONS_PER_WORKER * workers,
+                        heapBytes / HEAP_BYTES_PER_GENERATION);
+        return setting == initial ? Math.max(initial, (int) capacity) : setting;
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.liveness;
 
+import com.google.common.collect.Sets;
 import coop.sahkar.proto.Capability;
 import java.util.Set;
 
@@ -9,12 +10,19 @@ import java.util.Set;
  * @param architectures the model architectures that it has announced
  * @param stopsSoon whether the hours that its donor has set end soon enough to prepare for it
  * @param unloadIdleSeconds how long its donor lets an idle model hold memory; 0 for no limit
+ * @param stayMillis about the mean length of its connections; see {@link AvailabilityHistory}
  */
 public record WorkerTraits(
         Set<Capability> capabilities,
         Set<String> architectures,
         boolean stopsSoon,
-        int unloadIdleSeconds) {
+        int unloadIdleSeconds,
+        long stayMillis) {
+
+    /** The stay of a worker that has hardly ever left. */
+    public static final long UNLIMITED_STAY = Long.MAX_VALUE;
+
+    private static final long MIN_STEADY_MILLIS = 3 * 60 * 60_000;
 
     /** A worker of the oldest release. */
     public static final WorkerTraits NONE = of();
@@ -23,8 +31,17 @@ public record WorkerTraits(
     public static final int NOTICE_SECONDS = 30 * 60;
 
     public WorkerTraits {
-        capabilities = Set.copyOf(capabilities);
+        capabilities = Sets.immutableEnumSet(capabilities);
         architectures = Set.copyOf(architectures);
+    }
+
+    /** Creates the traits of a worker without a record of departures. */
+    public WorkerTraits(
+            Set<Capability> capabilities,
+            Set<String> architectures,
+            boolean stopsSoon,
+            int unloadIdleSeconds) {
+        this(capabilities, architectures, stopsSoon, unloadIdleSeconds, UNLIMITED_STAY);
     }
 
     /** Returns the traits of a worker without a schedule or a list of architectures. */
@@ -37,6 +54,16 @@ public record WorkerTraits(
     }
 
     public WorkerTraits withSchedule(boolean newStopsSoon, int newUnloadIdleSeconds) {
-        return new WorkerTraits(capabilities, architectures, newStopsSoon, newUnloadIdleSeconds);
+        return new WorkerTraits(
+                capabilities, architectures, newStopsSoon, newUnloadIdleSeconds, stayMillis);
+    }
+
+    public WorkerTraits withStay(long millis) {
+        return new WorkerTraits(capabilities, architectures, stopsSoon, unloadIdleSeconds, millis);
+    }
+
+    /** True if its connections last long enough for a stage of a primary chain. */
+    public boolean isSteady() {
+        return stayMillis >= MIN_STEADY_MILLIS;
     }
 }

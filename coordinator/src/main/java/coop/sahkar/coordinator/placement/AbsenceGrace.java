@@ -1,16 +1,16 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.Liveness;
-import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.placement.PlanModel.Absence;
 import coop.sahkar.coordinator.placement.WaitStarts.Kind;
+import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
 import java.util.TreeMap;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Gives a worker that has just gone the time of a reboot to return, before others download or
@@ -88,13 +88,6 @@ final class AbsenceGrace {
 
     private final SequencedMap<String, Departure> departures = new LinkedHashMap<>();
 
-    /**
-     * A coordinator that starts in a large pool knows neither its recent departures nor its
-     * latencies and speeds. Until this time, it assumes a recent absence for every model. Null
-     * before the first snapshot.
-     */
-    private @Nullable Long uninformedUntilMillis;
-
     AbsenceGrace(WaitStarts starts) {
         this.starts = starts;
     }
@@ -107,11 +100,6 @@ final class AbsenceGrace {
     /** Returns the input with each model's absence. */
     PlanInput apply(PlanInput input, PlacementSnapshot snapshot) {
         long now = snapshot.unixMillis();
-        if (uninformedUntilMillis == null) {
-            boolean running = input.current().generation() > 0;
-            uninformedUntilMillis =
-                    running && PoolScale.of(snapshot.state()).isLarge() ? now + MAX_MILLIS : 0;
-        }
         if (!input.workers().equals(seenWorkers) || !input.leaving().equals(seenLeaving)) {
             observe(input, snapshot);
         }
@@ -143,11 +131,7 @@ final class AbsenceGrace {
                 deadlines.put(model.id(), deadlinesOf(model, holders, input, now, outageEnd));
             }
             Absence absence = deadlines.getOrDefault(model.id(), Deadlines.NONE).at(now);
-            models.add(
-                    model.withAbsence(
-                            absence == Absence.NONE && now < uninformedUntilMillis
-                                    ? Absence.RECENT
-                                    : absence));
+            models.add(model.withAbsence(absence));
         }
         starts.endIf(Kind.ABSENCE, id -> !deadlines.containsKey(id) && !snapshot.awaitsWorkers());
         return input.withModels(models);
@@ -182,6 +166,30 @@ final class AbsenceGrace {
         return new Deadlines(since + brief, since + recent, outageEnd);
     }
 
+    /**
+     * Under constant churn, a departure counts only if it leaves a span without a spare, or takes
+     * layers of a model that is not served. Otherwise a model's wait would never end.
+     */
+    private static boolean isMissed(PlanWorker worker, PlanInput input, ActiveShards active) {
+        if (!input.hasConstantChurn()) {
+            return true;
+        }
+
+        for (PlanModel model : input.models()) {
+            List<Span> served =
+                    active.staying(active.serving(model)).stream().map(Replica::span).toList();
+            if (active.isServed(model)
+                    ? worker.serving().stream()
+                            .anyMatch(shard ->
+                                    shard.modelId().equals(model.id())
+                                            && Collections.frequency(served, shard.span()) < 2)
+                    : worker.files().anyMatch(file -> file.modelId().equals(model.id()))) {
+                return true;
+            }
+        }
+        return false;
+    }
+
     private void observe(PlanInput input, PlacementSnapshot snapshot) {
         seenWorkers = input.workers();
         seenLeaving = input.leaving();
@@ -190,8 +198,11 @@ final class AbsenceGrace {
                 present.put(
                         worker.id(),
                         worker.reporting() ? worker : reported.getOrDefault(worker.id(), worker)));
+        ActiveShards active = new ActiveShards(input);
         reported.forEach((id, worker) -> {
-            if (!present.containsKey(id) && !worker.traits().stopsSoon()) {
+            if (!present.containsKey(id)
+                    && !worker.traits().stopsSoon()
+                    && isMissed(worker, input, active)) {
                 long pauseMillis =
                         snapshot.resumesAtMillis().applyAsLong(id) - snapshot.unixMillis();
                 boolean announced = pauseMillis > 0 && pauseMillis <= MAX_PAUSE_MILLIS;

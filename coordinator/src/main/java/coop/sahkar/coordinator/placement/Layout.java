@@ -55,6 +55,7 @@ final class Layout {
         layout.models().stream()
                 .sorted(Comparator.comparingLong(model -> -model.spec().demand()))
                 .limit(MAX_TUNED_MODELS)
+                .filter(model -> !input.untuned().contains(model.id()))
                 .forEachOrdered(layout.chains::tune);
         layout.models().forEach(layout.chains::placeForImages);
         return layout;
@@ -62,8 +63,14 @@ final class Layout {
 
     /** Places the primary chains that the models have after all downloads and waits. */
     static Layout foresee(PlanInput input) {
-        Layout layout = new Layout(input.withoutDrafts());
-        layout.models().forEach(model -> model.absence = PlanModel.Absence.NONE);
+        Layout layout =
+                new Layout(
+                        input.withModels(
+                                input.models().stream()
+                                        .map(model ->
+                                                model.withDraft(0)
+                                                        .withAbsence(PlanModel.Absence.NONE))
+                                        .toList()));
         layout.models().forEach(layout.chains::place);
         return layout;
     }
@@ -97,7 +104,7 @@ final class Layout {
         List<ModelAllocation> placed =
                 models().stream().filter(model -> !model.primary().isEmpty()).toList();
         placed.forEach(ModelAllocation::removeOrphans);
-        new ReplicaPlanner(placed, workers, chains).addReplicas();
+        new ReplicaPlanner(placed, workers, chains, input.hasConstantChurn()).addReplicas();
         models().stream()
                 .filter(ModelAllocation::isCovered)
                 .forEach(model -> new StandbyPlanner(model, workers, input).add());

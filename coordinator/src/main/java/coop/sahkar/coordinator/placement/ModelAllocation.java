@@ -22,12 +22,7 @@ final class ModelAllocation {
     /** By worker id, the most memory that a new shard of the primary chain may take. */
     final Map<String, Long> memoryLimits = new TreeMap<>();
 
-    // What a search for its chain must respect.
-    PlanModel.Absence absence;
-    boolean needsImages;
-    boolean ignoresFailures;
-
-    // What that search has found; see Target.
+    // What the search for its chain has found; see Target.
     PlanModel.Absence awaited = PlanModel.Absence.NONE;
     boolean movesForSpeed;
     long missingBytes;
@@ -46,7 +41,7 @@ final class ModelAllocation {
 
     private ModelAllocation(PlanModel spec, List<KvMode> modes, int kvPositions) {
         this.spec = spec;
-        this.absence = spec.absence();
+
         this.costs = new SpanCosts(spec, modes);
         this.desiredCells = spec.desiredPositions(kvPositions);
     }
@@ -104,7 +99,7 @@ final class ModelAllocation {
      * unless the model needs their memory for a spare.
      */
     void removeOrphans() {
-        boolean waits = absence == PlanModel.Absence.BRIEF && isRedundant();
+        boolean waits = spec.absence() == PlanModel.Absence.BRIEF && isRedundant();
         orphans().stream().filter(shard -> !(waits && shard.isServing())).forEach(this::remove);
     }
 
@@ -185,7 +180,7 @@ final class ModelAllocation {
                 && isObtainable(span)
                 && (worker.assigned(this, span, kvCells) != null
                         ? worker.mayKeep(this, span)
-                        : worker.accepts(this, span) && worker.hasSpareDisk(this, span));
+                        : worker.accepts(this, span) && worker.isWorthDownloading(this, span));
     }
 
     /**

@@ -25,7 +25,9 @@ public record Move(Goal goal, State state, long deadlineMillis) {
         RESPONSES,
         CACHED_CHATS,
         ABSENT_WORKER,
-        OTHER_MODEL
+        OTHER_MODEL,
+        /** The step fails the {@link ProposalCheck}. */
+        REFUSED
     }
 
     boolean waitsForSessions() {

@@ -63,6 +63,7 @@ public final class PlacementController {
     private long unsettledSinceMillis;
     private Placement proposed = Placement.EMPTY;
     private long retryAtMillis;
+    private boolean refused;
 
     /**
      * Creates a controller.
@@ -100,11 +101,16 @@ public final class PlacementController {
         if (isSettled(input, snapshot.nowMillis())) {
             advance(input, order, snapshot);
             if (keeper.step().assignments().equals(input.current().assignments())) {
+                refused = false;
                 starts.endIf(
                         WaitStarts.Kind.SESSIONS,
                         id -> !moves().containsKey(id) && input.allReporting());
             } else if (snapshot.isLeader()) {
                 propose(input, snapshot, proposals);
+            } else {
+                refused =
+                        ProposalCheck.violation(input, nextPlacement(input), snapshot::mayUnload)
+                                .isPresent();
             }
         }
         if (snapshot.isLeader()) {
@@ -120,7 +126,10 @@ public final class PlacementController {
 
     /** Returns what each model that is off its target does or waits for, by model id. */
     public Map<String, Move> moves() {
-        return keeper.step().moves();
+        return refused
+                ? Maps.transformValues(
+                        keeper.step().moves(), move -> new Move(move.goal(), Move.State.REFUSED, 0))
+                : keeper.step().moves();
     }
 
     /**
@@ -226,8 +235,7 @@ public final class PlacementController {
     }
 
     private void propose(PlanInput input, PlacementSnapshot snapshot, List<Command> proposals) {
-        long parent = input.current().generation();
-        Placement next = new Placement(parent + 1, parent, keeper.step().assignments());
+        Placement next = nextPlacement(input);
         boolean repeated = next.equals(proposed);
         if (repeated && snapshot.nowMillis() < retryAtMillis) {
             return;
@@ -235,11 +243,18 @@ public final class PlacementController {
         proposed = next;
         retryAtMillis = snapshot.nowMillis() + RETRY_MILLIS;
         Optional<String> violation = ProposalCheck.violation(input, next, snapshot::mayUnload);
-        if (violation.isEmpty()) {
+        refused = violation.isPresent();
+        if (!refused) {
             proposals.add(new AdoptPlacement(next));
         } else if (!repeated) {
-            onRefusal.accept("placement %d %s".formatted(next.generation(), violation.get()));
+            onRefusal.accept(
+                    "placement %d %s".formatted(next.generation(), violation.orElseThrow()));
         }
+    }
+
+    private Placement nextPlacement(PlanInput input) {
+        long parent = input.current().generation();
+        return new Placement(parent + 1, parent, keeper.step().assignments());
     }
 
     private void observeGone(PlacementSnapshot snapshot, List<WorkerPresence> workers) {

@@ -156,6 +156,7 @@ public final class PlacementLoop implements PlanOutcome, AutoCloseable {
             PoolState state = log.state();
             SortedMap<String, WorkerPresence> presence = liveness.snapshot();
             pollSourcesOnWorkerLoss(presence);
+            liveness.availability().observe(presence.values(), time.unixMillis());
             PlacementSnapshot snapshot =
                     new PlacementSnapshot(
                             state,

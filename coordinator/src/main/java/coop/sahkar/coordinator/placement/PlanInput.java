@@ -6,6 +6,7 @@ import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 
 /**
  * All inputs of the planner.
@@ -19,6 +20,7 @@ import java.util.List;
  * @param minKvPositions the smallest KV cache with which a model is still placed
  * @param distances the latencies between the workers
  * @param published all models, also those that get no memory now but are on the workers' disks
+ * @param untuned the ids of the models that do not move for speed now
  */
 public record PlanInput(
         List<PlanWorker> workers,
@@ -28,7 +30,12 @@ public record PlanInput(
         int kvPositions,
         int minKvPositions,
         Distances distances,
-        List<PlanModel> published) {
+        List<PlanModel> published,
+        Set<String> untuned) {
+
+    /** In a larger pool, some worker is always arriving or leaving. */
+    private static final int MAX_QUIET_WORKERS = 24;
+
     public PlanInput {
         workers = List.copyOf(workers);
         leaving = List.copyOf(leaving);
@@ -52,13 +59,22 @@ public record PlanInput(
                 kvPositions,
                 minKvPositions,
                 Distances.NONE,
-                models);
+                models,
+                Set.of());
     }
 
     /** Returns a copy with these latencies. */
     public PlanInput withDistances(Distances known) {
         return new PlanInput(
-                workers, leaving, models, current, kvPositions, minKvPositions, known, published);
+                workers,
+                leaving,
+                models,
+                current,
+                kvPositions,
+                minKvPositions,
+                known,
+                published,
+                untuned);
     }
 
     /** Creates an input with no leaving workers. */
@@ -81,6 +97,23 @@ public record PlanInput(
     /** True if all workers have reported their state. */
     boolean allReporting() {
         return workers.stream().allMatch(PlanWorker::reporting);
+    }
+
+    boolean hasConstantChurn() {
+        return workers.size() > MAX_QUIET_WORKERS;
+    }
+
+    PlanInput withUntuned(Set<String> ids) {
+        return new PlanInput(
+                workers,
+                leaving,
+                models,
+                current,
+                kvPositions,
+                minKvPositions,
+                distances,
+                published,
+                ids);
     }
 
     PlanInput withoutDrafts() {
@@ -138,6 +171,14 @@ public record PlanInput(
 
     private PlanInput with(List<PlanWorker> staying, List<PlanWorker> going, List<PlanModel> some) {
         return new PlanInput(
-                staying, going, some, current, kvPositions, minKvPositions, distances, published);
+                staying,
+                going,
+                some,
+                current,
+                kvPositions,
+                minKvPositions,
+                distances,
+                published,
+                untuned);
     }
 }

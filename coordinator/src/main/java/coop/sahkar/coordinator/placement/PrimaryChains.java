@@ -51,20 +51,36 @@ final class PrimaryChains {
 
     /** Chooses the primary chain among a model's shards, if possible one that serves images. */
     void choose(ModelAllocation model) {
-        model.needsImages = model.spec().footprint().profile().projector().isPresent();
-        Chain best = bestAssigned(model);
-        if (best == null && model.needsImages) {
-            model.needsImages = false;
-            best = bestAssigned(model);
+        Chain best =
+                hasProjector(model)
+                        ? bestAssigned(model, SearchRules.of(model).withImages())
+                        : null;
+        if (best == null) {
+            best = bestAssigned(model, SearchRules.of(model));
         }
         if (best != null) {
             adopt(model, best);
         }
     }
 
-    private @Nullable Chain bestAssigned(ModelAllocation model) {
+    private static boolean hasProjector(ModelAllocation model) {
+        return model.spec().footprint().profile().projector().isPresent();
+    }
+
+    /** A model whose chain serves images moves only to another that does. */
+    private static SearchRules rules(ModelAllocation model) {
+        boolean servesImages =
+                hasProjector(model)
+                        && !model.primary().isEmpty()
+                        && model.primary().stream()
+                                .allMatch(s -> s.worker().supportsImages(s.span()));
+        return servesImages ? SearchRules.of(model).withImages() : SearchRules.of(model);
+    }
+
+    private @Nullable Chain bestAssigned(ModelAllocation model, SearchRules rules) {
         List<PlannedShard> usable = new ArrayList<>(model.shards());
-        usable.removeIf(shard -> model.needsImages && !shard.worker().supportsImages(shard.span()));
+        usable.removeIf(
+                shard -> rules.needsImages() && !shard.worker().supportsImages(shard.span()));
         List<Integer> sizes =
                 usable.stream().map(PlannedShard::kvCells).distinct().sorted().toList();
         return bestOfSizes(
@@ -73,7 +89,7 @@ final class PrimaryChains {
                 cells -> {
                     List<Chain.Stage> shards =
                             stages(usable.stream().filter(one -> one.kvCells() >= cells).toList());
-                    return new StoredChains(costs(model, cells, Purpose.IMPROVE), shards)
+                    return new StoredChains(costs(model, cells, Purpose.IMPROVE, rules), shards)
                             .complete(model.spec().minStages());
                 });
     }
@@ -96,7 +112,7 @@ final class PrimaryChains {
         if (model.primary().isEmpty() || model.kvCells() < contextCells(model)) {
             model.missingBytes =
                     ShortfallMessages.missingBytes(
-                            model, capable(model).all(), contextCells(model));
+                            model, capable(model, rules(model)).all(), contextCells(model));
         }
     }
 
@@ -104,7 +120,7 @@ final class PrimaryChains {
     void tune(ModelAllocation model) {
         if (!model.primary().isEmpty()
                 && model.primary().stream().allMatch(PlannedShard::isServing)
-                && model.absence == Absence.NONE
+                && model.spec().absence() == Absence.NONE
                 && referenceNanos(model) >= MIN_TUNED_NANOS) {
             improve(model, true);
         }
@@ -112,79 +128,79 @@ final class PrimaryChains {
 
     /** Uses a shard that has recently failed only if there is no other chain. */
     private void placeFirst(ModelAllocation model) {
-        Chain chain = cover(model);
+        SearchRules rules = SearchRules.of(model);
+        Chain chain = cover(model, rules);
         if (chain == null && workers.stream().anyMatch(one -> !one.spec().failed().isEmpty())) {
-            model.ignoresFailures = true;
-            chain = cover(model);
+            rules = rules.ignoringFailures();
+            chain = cover(model, rules);
         }
         if (chain != null && change(model, chain).isAllowed(false)) {
             adopt(model, chain);
         }
-        Absence actual = model.absence;
-        while (chain == null && model.absence != Absence.NONE) {
-            Absence ended = model.absence;
-            model.absence = ended == Absence.BRIEF ? Absence.RECENT : Absence.NONE;
-            chain = cover(model);
+        while (chain == null && rules.absence() != Absence.NONE) {
+            Absence ended = rules.absence();
+            rules = rules.afterWait();
+            chain = cover(model, rules);
             model.awaited = chain == null ? Absence.NONE : ended;
         }
         memoryIsReserved |= model.awaited != Absence.NONE;
-        model.absence = actual;
-        model.ignoresFailures = false;
     }
 
     /** Moves a model with a projector to workers that serve images, unless that would stop it. */
     void placeForImages(ModelAllocation model) {
-        if (model.spec().footprint().profile().projector().isPresent()
-                && !model.primary().stream().allMatch(s -> s.worker().supportsImages(s.span()))) {
-            model.needsImages = true;
-            Chain chain = cover(model);
+        if (hasProjector(model) && !model.primary().isEmpty() && !rules(model).needsImages()) {
+            Chain chain = cover(model, SearchRules.of(model).withImages());
             if (chain != null && change(model, chain).isAllowed(false)) {
                 adopt(model, chain);
             }
         }
-        model.needsImages = false; // Spares may serve only text.
     }
 
     private ChainChange change(ModelAllocation model, Chain chain) {
         return new ChainChange(active, model, chain);
     }
 
-    private StageCosts costs(ModelAllocation model, int cells, Purpose purpose) {
-        return new StageCosts(model, cells, input.distances(), referenceNanos(model), purpose);
+    private StageCosts costs(ModelAllocation model, int cells, Purpose purpose, SearchRules rules) {
+        return new StageCosts(
+                model, cells, input.distances(), referenceNanos(model), purpose, rules);
     }
 
     /** Finds spare shards for these layers, on workers that have no shard of the model. */
     Optional<Chain> findSpare(ModelAllocation model, Span range) {
+        SearchRules rules = SearchRules.of(model);
         List<WorkerAllocation> others =
-                capable(model).all().stream()
+                capable(model, rules).all().stream()
                         .filter(worker -> worker.shardOf(model) == null)
                         .toList();
-        StageCosts costs = costs(model, model.kvCells(), Purpose.SPARE);
+        StageCosts costs = costs(model, model.kvCells(), Purpose.SPARE, rules);
         return new ChainFinder(
                         costs,
                         range,
                         others,
-                        range.length() == model.blockCount() ? minStages(model) : 1)
+                        range.length() == model.blockCount() ? minStages(model, rules) : 1)
                 .find();
     }
 
     /** Finds a first chain, with fewer stages than requested if there is no other. */
-    private @Nullable Chain cover(ModelAllocation model) {
+    private @Nullable Chain cover(ModelAllocation model, SearchRules rules) {
         int minCells =
-                model.absence == Absence.BRIEF ? Math.min(model.kvCells(), contextCells(model)) : 0;
-        List<WorkerAllocation> all = capable(model).all();
-        List<WorkerAllocation> shortlist = capable(model).shortlist(model);
+                rules.absence() == Absence.BRIEF
+                        ? Math.min(model.kvCells(), contextCells(model))
+                        : 0;
+        List<WorkerAllocation> all = capable(model, rules).all();
+        List<WorkerAllocation> shortlist = capable(model, rules).shortlist(model);
         Chain chain =
                 shortlist.size() == all.size()
                         ? null
                         : search(
                                 model,
+                                rules,
                                 shortlist,
-                                minStages(model),
+                                minStages(model, rules),
                                 Math.max(minCells, contextCells(model)),
                                 _ -> Purpose.SERVE);
-        for (int stages = minStages(model); chain == null && stages > 0; stages--) {
-            chain = search(model, all, stages, minCells, _ -> Purpose.SERVE);
+        for (int stages = minStages(model, rules); chain == null && stages > 0; stages--) {
+            chain = search(model, rules, all, stages, minCells, _ -> Purpose.SERVE);
         }
         return chain;
     }
@@ -193,10 +209,11 @@ final class PrimaryChains {
         if (!model.shards().stream().allMatch(shard -> shard.worker().isReporting())) {
             return; // Its GPUs and its disk are unknown until it reports.
         }
+        SearchRules rules = rules(model);
         int context = Math.min(model.kvCells(), contextCells(model));
-        boolean tooFewStages = model.primary().size() < minStages(model);
+        boolean tooFewStages = model.primary().size() < minStages(model, rules);
         boolean served = model.spec().hasRoute(active.serving(model.spec()));
-        boolean forSpeed = !served || tune;
+        boolean forSpeed = tune || (!served && !input.untuned().contains(model.id()));
         if ((served && memoryIsReserved)
                 || (context == contextCells(model) && !tooFewStages && !forSpeed)) {
             return;
@@ -205,8 +222,9 @@ final class PrimaryChains {
         Chain found =
                 search(
                         model,
-                        capable(model).shortlist(model),
-                        minStages(model),
+                        rules,
+                        capable(model, rules).shortlist(model),
+                        minStages(model, rules),
                         forSpeed || tooFewStages ? context : context + 1,
                         cells ->
                                 tooFewStages
@@ -220,7 +238,7 @@ final class PrimaryChains {
         }
         ChainChange change = change(model, found);
         boolean needed = tooFewStages || Math.min(found.kvCells(), contextCells(model)) > context;
-        StageCosts costs = costs(model, model.kvCells(), purpose);
+        StageCosts costs = costs(model, model.kvCells(), purpose, rules);
         double gain = needed ? 0 : change.gainOver(costs.chain(stages(model.primary())), costs);
         boolean repays = gain > 0 && input.leaving().isEmpty() && change.isRepaidBy(gain, costs);
         if ((needed || gain > 0) && change.isAllowed(repays)) {
@@ -231,6 +249,7 @@ final class PrimaryChains {
 
     private @Nullable Chain search(
             ModelAllocation model,
+            SearchRules rules,
             List<WorkerAllocation> candidates,
             int minStages,
             int minCells,
@@ -244,7 +263,7 @@ final class PrimaryChains {
                 sizes,
                 cells ->
                         new ChainFinder(
-                                        costs(model, cells, purpose.apply(cells)),
+                                        costs(model, cells, purpose.apply(cells), rules),
                                         model.spec().layers(),
                                         candidates,
                                         minStages)
@@ -374,7 +393,8 @@ final class PrimaryChains {
     }
 
     Pipeline pipeline(ModelAllocation model, Turn turn) {
-        return costs(model, model.kvCells(), Purpose.SERVE).pipeline(stages(model.primary()), turn);
+        return costs(model, model.kvCells(), Purpose.SERVE, rules(model))
+                .pipeline(stages(model.primary()), turn);
     }
 
     /** Returns roughly the score: of the primary chain, or else of the fastest worker. */
@@ -388,7 +408,7 @@ final class PrimaryChains {
             return rows
                     * Math.max(
                             StageCosts.MIN_REFERENCE_NANOS,
-                            1e9 * bytes / capable(model).maxBytesPerSecond());
+                            1e9 * bytes / capable(model, rules(model)).maxBytesPerSecond());
         }
         return model.primary().stream()
                 .map(shard -> model.costs().time(shard.span(), shard.kvCells(), shard.worker()))
@@ -396,25 +416,25 @@ final class PrimaryChains {
                 .sum();
     }
 
-    private int minStages(ModelAllocation model) {
+    private int minStages(ModelAllocation model, SearchRules rules) {
         return model.spec().minStages() <= 1
                 ? 1
-                : Math.clamp(capable(model).all().size(), 1, model.spec().minStages());
+                : Math.clamp(capable(model, rules).all().size(), 1, model.spec().minStages());
     }
 
-    private Candidates capable(ModelAllocation model) {
+    private Candidates capable(ModelAllocation model, SearchRules rules) {
         PlanModel spec = model.spec();
         boolean ownList =
                 spec.footprint().profile().encoder()
                         || spec.oldestRelease().atLeast(LlamaRelease.V0_9)
-                        || model.needsImages;
+                        || rules.needsImages();
         Predicate<WorkerAllocation> usable =
                 worker ->
                         worker.canLoad(spec)
-                                && (!model.needsImages
+                                && (!rules.needsImages()
                                         || worker.spec().mayHave(Capability.IMAGE_ROWS));
         return capable.computeIfAbsent(
-                List.of(ownList ? spec.id() : "", spec.oldestRelease(), model.needsImages),
+                List.of(ownList ? spec.id() : "", spec.oldestRelease(), rules.needsImages()),
                 _ -> new Candidates(workers.stream().filter(usable).toList()));
     }
 }

@@ -38,6 +38,11 @@ final class ReplicaPlanner {
 
     private static final int MAX_TRIES = 32;
 
+    /** Under constant churn, a longer spare chain would rarely be complete. */
+    private static final int MAX_DETOUR_STAGES = 2;
+
+    private static final int CHURN_REPLICAS = 4;
+
     /** The rounds in which a model may get a spare chain with new split points. */
     private static final int MAX_ROUNDS = 4;
 
@@ -48,10 +53,15 @@ final class ReplicaPlanner {
     private final List<ModelAllocation> models;
     private final List<WorkerAllocation> workers;
     private final PrimaryChains chains;
+    private final boolean constantChurn;
     private SpanCapacities capacities;
 
     ReplicaPlanner(
-            List<ModelAllocation> models, List<WorkerAllocation> workers, PrimaryChains chains) {
+            List<ModelAllocation> models,
+            List<WorkerAllocation> workers,
+            PrimaryChains chains,
+            boolean constantChurn) {
+        this.constantChurn = constantChurn;
         this.chains = chains;
         this.models = models;
         this.workers = workers;
@@ -64,19 +74,31 @@ final class ReplicaPlanner {
             assignIdleWorkers(worker -> take(critical, firstFitting(worker, critical, true)));
             assignIdleWorkers(worker -> take(critical, firstFitting(worker, critical, false)));
             addSecondReplica();
-            criticalSpans().forEach(this::addSecondReplica);
+            criticalSpans().forEach(span -> takeReplica(span, _ -> true));
             if (!addChains(this::addSpareChain)) {
                 break;
             }
         }
+        List<SpanCapacities.Entry> unsteady = new ArrayList<>(unsteadySpans());
+        assignIdleWorkers(worker ->
+                worker.isSteady() ? take(unsteady, firstFitting(worker, unsteady, false)) : null);
+        unsteady.forEach(span -> takeReplica(span, WorkerAllocation::isSteady));
         int round = 0;
         do {
             assignIdleWorkers(worker ->
                     worker.hasStoredShards()
                             ? firstFitting(worker, capacities.lowestFirst(), true)
                             : null);
-            assignIdleWorkers(worker -> bottleneckFor(worker, Double.MAX_VALUE));
+            assignIdleWorkers(worker ->
+                    worker.isSteady() || awaitsItsChain(worker) ? null : wholeModelFor(worker));
+            assignIdleWorkers(worker ->
+                    awaitsItsChain(worker)
+                            ? shortageFor(worker)
+                            : bottleneckFor(worker, Double.MAX_VALUE));
         } while (++round < MAX_ROUNDS && addChains(this::addChainForDemand));
+        if (constantChurn) {
+            addReserves();
+        }
         rebalance();
     }
 
@@ -112,13 +134,64 @@ final class ReplicaPlanner {
                 new UndoLog());
     }
 
-    /** Gives each idle worker, fastest first, the span that is chosen for it. */
+    /** Under constant churn, an idle worker's stored shard is likely to be of use again. */
+    private boolean awaitsItsChain(WorkerAllocation worker) {
+        return constantChurn
+                && models.stream().anyMatch(model -> !worker.storedSpans(model.id()).isEmpty());
+    }
+
+    private SpanCapacities.@Nullable Entry shortageFor(WorkerAllocation worker) {
+        SpanCapacities.Entry entry = bottleneckFor(worker, SHORT_CAPACITY);
+        return entry != null && outlastsDownload(capacities.model(entry), entry.span(), worker)
+                ? entry
+                : null;
+    }
+
+    /**
+     * Fills free memory, first from disks, so that one absence does not leave a span without a
+     * spare.
+     */
+    private void addReserves() {
+        List<SpanCapacities.Entry> scarce = new ArrayList<>(capacities.lowestFirst());
+        scarce.removeIf(entry -> replicas(entry) >= CHURN_REPLICAS);
+        for (boolean stored : List.of(true, false)) {
+            for (WorkerAllocation worker : workers) {
+                scarce.sort(Comparator.comparingInt(this::replicas));
+                SpanCapacities.Entry entry =
+                        firstFitting(
+                                worker,
+                                scarce.stream()
+                                        .filter(one ->
+                                                replicas(one) < CHURN_REPLICAS
+                                                        && (stored
+                                                                || worker.storedSpans(
+                                                                                capacities
+                                                                                        .model(one)
+                                                                                        .id())
+                                                                        .isEmpty()))
+                                        .toList(),
+                                stored);
+                if (entry != null) {
+                    assign(worker, entry);
+                }
+            }
+        }
+    }
+
+    private int replicas(SpanCapacities.Entry entry) {
+        return capacities.model(entry).replicaCount(entry.span());
+    }
+
+    /** Gives each idle worker, the steady and fast ones first, the span that is chosen for it. */
     private void assignIdleWorkers(
             Function<WorkerAllocation, SpanCapacities.@Nullable Entry> choice) {
         List<WorkerAllocation> idle =
                 workers.stream()
                         .filter(WorkerAllocation::isIdle)
-                        .sorted(Comparator.comparingLong(worker -> -worker.bytesPerSecond()))
+                        .sorted(
+                                Comparator.comparing(
+                                                (WorkerAllocation worker) -> !worker.isSteady())
+                                        .thenComparingLong(worker -> -worker.bytesPerSecond()))
                         .toList();
         for (WorkerAllocation worker : idle) {
             SpanCapacities.Entry entry = choice.apply(worker);
@@ -155,7 +228,12 @@ final class ReplicaPlanner {
     }
 
     private boolean assignSpare(ModelAllocation model, Span range, UndoLog changes) {
-        return assignChain(model, chains.findSpare(model, range), changes);
+        return assignChain(
+                model,
+                chains.findSpare(model, range)
+                        .filter(chain ->
+                                !constantChurn || chain.stages().size() <= MAX_DETOUR_STAGES),
+                changes);
     }
 
     private static boolean assignChain(
@@ -188,6 +266,17 @@ final class ReplicaPlanner {
             }
         }
         return null;
+    }
+
+    /** The departure of a worker with a whole model costs no other worker its caches. */
+    private SpanCapacities.@Nullable Entry wholeModelFor(WorkerAllocation worker) {
+        return firstFitting(
+                worker,
+                capacities.lowestFirst().stream()
+                        .filter(entry ->
+                                entry.span().length() == capacities.model(entry).blockCount())
+                        .toList(),
+                false);
     }
 
     private SpanCapacities.@Nullable Entry bottleneckFor(
@@ -228,18 +317,49 @@ final class ReplicaPlanner {
         }
     }
 
+    /** Returns the spans of split primary chains that only unsteady workers hold. */
+    private List<SpanCapacities.Entry> unsteadySpans() {
+        return capacities.lowestFirst().stream()
+                .filter(entry -> {
+                    List<PlannedShard> chain = capacities.model(entry).primary();
+                    return chain.size() > 1
+                            && chain.stream()
+                                    .anyMatch(stage ->
+                                            stage.span().equals(entry.span())
+                                                    && !stage.worker().isSteady())
+                            && holders(entry, WorkerAllocation::isSteady) == 0;
+                })
+                .toList();
+    }
+
+    private long holders(SpanCapacities.Entry entry, Predicate<WorkerAllocation> kind) {
+        return capacities.model(entry).shards().stream()
+                .filter(shard -> shard.span().equals(entry.span()) && kind.test(shard.worker()))
+                .count();
+    }
+
     /**
-     * Takes the second replica from a span with three or more, using a worker that holds nothing
-     * else.
+     * Takes a worker of this kind, with no other shard, from a span that has three or more of them.
+     * One that has the layers comes first, and then a steady one.
      */
-    private void addSecondReplica(SpanCapacities.Entry criticalSpan) {
-        for (SpanCapacities.Entry donor : capacities.highest(MAX_TRIES)) {
-            if (capacities.model(donor).replicaCount(donor.span()) > 2) {
-                for (PlannedShard shard : movableReplicas(donor)) {
-                    if (tryReassign(shard, criticalSpan)) {
-                        return;
-                    }
-                }
+    private void takeReplica(SpanCapacities.Entry wanted, Predicate<WorkerAllocation> kind) {
+        List<PlannedShard> spares =
+                capacities.highest(MAX_TRIES).stream()
+                        .filter(donor -> holders(donor, kind) > 2)
+                        .flatMap(donor -> movableReplicas(donor).stream())
+                        .filter(shard -> kind.test(shard.worker()))
+                        .sorted(
+                                Comparator.comparing((PlannedShard shard) ->
+                                                shard.worker()
+                                                                .missingBytes(
+                                                                        capacities.model(wanted),
+                                                                        wanted.span())
+                                                        > 0)
+                                        .thenComparing(shard -> !shard.worker().isSteady()))
+                        .toList();
+        for (PlannedShard shard : spares) {
+            if (tryReassign(shard, wanted)) {
+                return;
             }
         }
     }
@@ -318,8 +438,7 @@ final class ReplicaPlanner {
             ModelAllocation model, Span span, WorkerAllocation worker) {
         double lastedMillis =
                 WorkloadMeter.DEMAND_DECAY_MILLIS + 60e3 * model.spec().workload().demandMinutes();
-        return lastedMillis
-                >= 1e3 * worker.missingBytes(model, span) / SpanCosts.DOWNLINK_BYTES_PER_SECOND;
+        return lastedMillis >= worker.downloadMillis(model, span);
     }
 
     private boolean tryMove(SpanCapacities.Entry donor, PlannedShard shard) {

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.model.capacity.ModelSize;
+import coop.sahkar.model.gguf.UntestedArchitectures;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
@@ -14,7 +15,7 @@ import java.util.TreeMap;
 import java.util.stream.IntStream;
 
 /** Explains why a model cannot be placed, in messages that name a remedy. */
-final class ShortfallMessages {
+public final class ShortfallMessages {
 
     private static final String UNPIN_HINT =
             " Or let a pinned model give way, with \"sahkar models unpin NAME\".";
@@ -43,8 +44,12 @@ final class ShortfallMessages {
                     .formatted(model.name());
         }
         if (capable.isEmpty() && model.oldestRelease() == LlamaRelease.V0_9) {
-            return "%s has an architecture that no online worker can serve. Upgrade a worker, and let it use the bundled llama.cpp."
-                    .formatted(model.name());
+            return unknownArchitecture(
+                            model.architecture(),
+                            workers.stream().map(WorkerAllocation::spec).toList())
+                    .orElse(
+                            "%s has an architecture that no online worker can serve. Upgrade a worker, and let it use the bundled llama.cpp."
+                                    .formatted(model.name()));
         }
         if (capable.isEmpty()) {
             return "%s needs llama.cpp %s or newer, which no online worker has. Start one with \"sahkar worker --llama DIR\"."
@@ -69,6 +74,22 @@ final class ShortfallMessages {
                                 workers.size(),
                                 workers.size() - capable.size(),
                                 whyTooOld(model));
+    }
+
+    /** Empty unless the architecture is untested, and none of the online workers announces it. */
+    public static Optional<String> unknownArchitecture(
+            String architecture, List<PlanWorker> workers) {
+
+        if (!UntestedArchitectures.contains(architecture)
+                || workers.isEmpty()
+                || workers.stream()
+                        .anyMatch(
+                                worker -> worker.traits().architectures().contains(architecture))) {
+            return Optional.empty();
+        }
+        return Optional.of(
+                "No online worker has a llama.cpp that knows the architecture %s. On an up-to-date worker, run \"sahkar llama\" and restart it, or start it with a newer llama.cpp: \"sahkar worker --llama DIR\"."
+                        .formatted(architecture));
     }
 
     private static String whyTooOld(PlanModel model) {

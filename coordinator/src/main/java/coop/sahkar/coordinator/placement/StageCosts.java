@@ -38,6 +38,9 @@ final class StageCosts {
     /** The penalty for displacing another model's spare, or for sharing a worker with one. */
     private static final double SHARING_PENALTY = 0.01;
 
+    /** The penalty for an unsteady stage, whose every departure costs the whole chain its chats. */
+    private static final double UNSTEADY_PENALTY = 4;
+
     /**
      * The weight of an even load. It pipelines prompts better, and costs a chat a few percent at
      * most.
@@ -60,6 +63,7 @@ final class StageCosts {
     private final int kvCells;
     private final Turn turn;
     private final Purpose purpose;
+    private final SearchRules rules;
     private final Distances distances;
     private final double referenceNanos;
     private final double nanosPerFetchedByte;
@@ -76,7 +80,9 @@ final class StageCosts {
             int kvCells,
             Distances distances,
             double tokenNanos,
-            Purpose purpose) {
+            Purpose purpose,
+            SearchRules rules) {
+        this.rules = rules;
         this.purpose = purpose;
         this.model = model;
         this.kvCells = kvCells;
@@ -208,13 +214,13 @@ final class StageCosts {
         }
 
         boolean fits(Span span) {
-            return (kept(span) != null && (!model.needsImages || worker.supportsImages(span)))
+            return (kept(span) != null && (!rules.needsImages() || worker.supportsImages(span)))
                     || (model.costs().memoryBytes(span, kvCells, worker) <= roomBytes()
-                            && worker.accepts(model, span, fixed)
-                            && worker.mayDownload(model, span)
+                            && worker.accepts(model, span, fixed, rules)
+                            && worker.mayDownload(model, span, rules.absence())
                             && (purpose == Purpose.SERVE
                                     || purpose == Purpose.GROW
-                                    || worker.hasSpareDisk(model, span))
+                                    || worker.isWorthDownloading(model, span))
                             && model.isObtainable(span));
         }
 
@@ -265,6 +271,7 @@ final class StageCosts {
             return nanosPerFetchedByte * bytes
                     + referenceNanos
                             * (STAGE_PENALTY
+                                    + (worker.isSteady() ? 0 : UNSTEADY_PENALTY)
                                     + (displaces ? SHARING_PENALTY : 0)
                                     + (shares ? SHARING_PENALTY : 0));
         }

@@ -14,6 +14,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.SortedMap;
@@ -56,6 +57,18 @@ final class StepBuilder {
 
     /** Wanted shards, and the outgoing ones whose place they need. */
     private record Switch(List<Replica> added, List<Replica> removed) {}
+
+    /** A reason to wait, and when it ends at the latest. */
+    private record Wait(State reason, long deadlineMillis) {}
+
+    /** What a switch would do to the models that lose shards. */
+    private enum Handover {
+        HARMLESS,
+        /** One loses context or a spare, so the new shards are downloaded first. */
+        HARMFUL,
+        /** One would stop, or is in a move of its own. */
+        BLOCKED
+    }
 
     StepBuilder(Target target, PlanInput input, Activity activity) {
         this.target = target;
@@ -139,7 +152,8 @@ final class StepBuilder {
             long deadline = activity.waitingSince(model.model) + MAX_STOP_WAIT_MILLIS;
             if (isRunning(model.serving)
                     && model.model.hasRoute(model.serving)
-                    && waits(model, State.RESPONSES, deadline)) {
+                    && activity.nowMillis() < deadline) {
+                describe(model, State.RESPONSES, deadline);
                 draining.add(model.model.id());
             }
         }
@@ -176,6 +190,26 @@ final class StepBuilder {
             return;
         }
         Goal goal = primary ? model.goal() : Goal.SPARES;
+        Handover handover = judge(model, change, goal, primary);
+        List<Replica> pending = active.pending(shards);
+        if (handover == Handover.BLOCKED || (handover == Handover.HARMFUL && !pending.isEmpty())) {
+            prefetches.addAll(primary || handover == Handover.HARMFUL ? pending : List.of());
+            return;
+        }
+        // An unassigned shard still finishes its responses, so a longer context need not wait.
+        Optional<Wait> wait =
+                goal == Goal.CONTEXT
+                        ? Optional.empty()
+                        : sessionWait(model, goal, change.removed());
+        if (wait.isPresent()) {
+            describe(model, wait.get());
+            prefetches.addAll(pending);
+        } else {
+            apply(change);
+        }
+    }
+
+    private Handover judge(ModelProgress model, Switch change, Goal goal, boolean primary) {
         boolean blocked = false;
         boolean harms = false;
         for (ModelProgress owner : owners(change)) {
@@ -192,15 +226,7 @@ final class StepBuilder {
                             || !owner.survivesWithout(change.removed())
                             || (!primary && !owner.serving.containsAll(owner.resident.primary()));
         }
-        List<Replica> pending = active.pending(shards);
-        // An unassigned shard still finishes its responses, so a longer context need not wait.
-        if (blocked
-                || (harms && !pending.isEmpty())
-                || (goal != Goal.CONTEXT && isInUse(model, goal, change.removed()))) {
-            prefetches.addAll(primary || !blocked ? pending : List.of());
-        } else {
-            apply(change);
-        }
+        return blocked ? Handover.BLOCKED : harms ? Handover.HARMFUL : Handover.HARMLESS;
     }
 
     /** Stops a model to load its primary chain, with the other models that this would stop. */
@@ -224,14 +250,17 @@ final class StepBuilder {
                 || !stopped.stream().allMatch(one -> canReload(one, added))) {
             return;
         }
-        if (keepsCaches(model, model.goal(), change.removed())) {
+        Optional<Wait> wait = cacheWait(model, model.goal(), change.removed());
+        if (wait.isPresent()) {
+            describe(model, wait.get());
             return;
         }
         // Only a model that is losing a worker stops without waiting for its responses.
         stopped.removeIf(one -> one.goal() == Goal.SERVICE);
         long since = activity.waitingSince(model.model);
         if (stopped.stream().anyMatch(one -> isRunning(one.serving))
-                && waits(model, State.RESPONSES, since + MAX_STOP_WAIT_MILLIS)) {
+                && activity.nowMillis() < since + MAX_STOP_WAIT_MILLIS) {
+            describe(model, State.RESPONSES, since + MAX_STOP_WAIT_MILLIS);
             long waited = activity.nowMillis() - since;
             boolean patient = waited >= SPEED_DRAIN_MILLIS && waited < MAX_WAIT_MILLIS;
             stopped.removeIf(one -> patient && one.goal() == Goal.SPEED);
@@ -259,13 +288,13 @@ final class StepBuilder {
         for (Replica shard : List.copyOf(model.outgoing)) {
             List<Replica> removed = List.of(shard);
             boolean unharmed = model.isUnharmedWithout(removed);
-            if (active.isLeaving(shard.workerId())
-                    ? unharmed
-                    : unharmed
-                            && active.areReported(removed)
-                            && (model.primaryServes() || !model.isPending())
-                            && !isInUse(model, model.goal(), removed)) {
+            if (unharmed && active.isLeaving(shard.workerId())) {
                 remove(shard);
+            } else if (unharmed
+                    && active.areReported(removed)
+                    && (model.primaryServes() || !model.isPending())) {
+                sessionWait(model, model.goal(), removed)
+                        .ifPresentOrElse(wait -> describe(model, wait), () -> remove(shard));
             }
         }
     }
@@ -346,18 +375,20 @@ final class StepBuilder {
         return new Switch(added, removed);
     }
 
-    /** Makes a model wait if removing these shards would cost sessions their KV caches. */
-    private boolean isInUse(ModelProgress model, Goal goal, List<Replica> removed) {
+    /** Returns a wait if removing these shards would cost sessions their KV caches. */
+    private Optional<Wait> sessionWait(ModelProgress model, Goal goal, List<Replica> removed) {
+        if (model.outgoing.stream().anyMatch(shard -> active.isLeaving(shard.workerId()))) {
+            return Optional.empty();
+        }
         long deadline = activity.waitingSince(model.model) + MAX_WAIT_MILLIS;
-        return model.outgoing.stream().noneMatch(shard -> active.isLeaving(shard.workerId()))
-                && (keepsCaches(model, goal, removed)
-                        || (goal != Goal.SERVICE
-                                && isRunning(removed)
-                                && waits(model, State.RESPONSES, deadline)));
+        return cacheWait(model, goal, removed)
+                .or(() ->
+                        until(State.RESPONSES, deadline)
+                                .filter(_ -> goal != Goal.SERVICE && isRunning(removed)));
     }
 
-    /** Makes a model wait for long chats, unless its goal is worth more than their caches. */
-    private boolean keepsCaches(ModelProgress model, Goal goal, List<Replica> removed) {
+    /** Returns a wait for long chats, unless the goal is worth more than their caches. */
+    private Optional<Wait> cacheWait(ModelProgress model, Goal goal, List<Replica> removed) {
         long since = activity.waitingSince(model.model);
         OptionalLong busyAt =
                 removed.stream()
@@ -367,25 +398,23 @@ final class StepBuilder {
                         .mapToLong(use -> Math.max(since, use.busyAtMillis()))
                         .max();
         if (busyAt.isEmpty() || goal == Goal.CONTEXT) {
-            return false;
+            return Optional.empty();
         }
         // New boundaries would cost the stages that outlast an outage their caches too.
         return goal == Goal.SERVICE
-                ? waits(model, State.ABSENT_WORKER, activity.absence(model.model).outageMillis())
-                : activity.nowMillis() - busyAt.getAsLong() < IDLE_MILLIS
-                        && waits(model, State.CACHED_CHATS, since + MAX_WAIT_MILLIS);
+                ? until(State.ABSENT_WORKER, activity.absence(model.model).outageMillis())
+                : until(State.CACHED_CHATS, since + MAX_WAIT_MILLIS)
+                        .filter(_ -> activity.nowMillis() - busyAt.getAsLong() < IDLE_MILLIS);
     }
 
     private boolean isRunning(List<Replica> shards) {
         return shards.stream().anyMatch(shard -> activity.of(shard).running());
     }
 
-    /** Records a wait, unless its deadline has passed. */
-    private boolean waits(ModelProgress model, State reason, long deadlineMillis) {
-        if (activity.nowMillis() < deadlineMillis) {
-            describe(model, reason, deadlineMillis);
-        }
-        return activity.nowMillis() < deadlineMillis;
+    /** Returns a wait, unless its deadline has passed. */
+    private Optional<Wait> until(State reason, long deadlineMillis) {
+        return Optional.of(new Wait(reason, deadlineMillis))
+                .filter(_ -> activity.nowMillis() < deadlineMillis);
     }
 
     /** Gives every model that is off its target a state, if it has no wait yet. */
@@ -413,6 +442,10 @@ final class StepBuilder {
                         reported ? deadline : 0);
             }
         }
+    }
+
+    private void describe(ModelProgress model, Wait wait) {
+        describe(model, wait.reason, wait.deadlineMillis);
     }
 
     private void describe(ModelProgress model, State state, long deadlineMillis) {

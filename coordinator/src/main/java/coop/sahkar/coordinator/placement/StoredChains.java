@@ -1,18 +1,23 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.LinkedHashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 
 /** Joins given shards to the cheapest chain with distinct workers, by beam search. */
 final class StoredChains {
     private static final int BEAM_WIDTH = 32;
+    private static final int MAX_REPLICAS_PER_SPAN = 24;
 
     /**
      * The first stages of a chain.
@@ -26,10 +31,32 @@ final class StoredChains {
 
     StoredChains(StageCosts costs, List<Chain.Stage> shards) {
         this.costs = costs;
-        shards.forEach(shard ->
-                byFirstLayer
-                        .computeIfAbsent(shard.span().first(), _ -> new ArrayList<>())
-                        .add(shard));
+        cheapest(costs, shards)
+                .forEach(shard ->
+                        byFirstLayer
+                                .computeIfAbsent(shard.span().first(), _ -> new ArrayList<>())
+                                .add(shard));
+    }
+
+    /** Returns the cheapest replicas of each span, in their given order. */
+    private static List<Chain.Stage> cheapest(StageCosts costs, List<Chain.Stage> shards) {
+        if (shards.size() <= MAX_REPLICAS_PER_SPAN) {
+            return shards;
+        }
+        double[] prices =
+                shards.stream()
+                        .mapToDouble(shard -> costs.of(shard.worker()).price(shard.span()))
+                        .toArray();
+        Multiset<Span> counts = LinkedHashMultiset.create();
+        BitSet chosen = new BitSet();
+        for (int i :
+                IntStream.range(0, prices.length)
+                        .boxed()
+                        .sorted(Comparator.comparingDouble(index -> prices[index]))
+                        .toList()) {
+            chosen.set(i, counts.add(shards.get(i).span(), 1) < MAX_REPLICAS_PER_SPAN);
+        }
+        return chosen.stream().mapToObj(shards::get).toList();
     }
 
     /** Returns the cheapest complete chain, if possible with this many stages. */

@@ -28,12 +28,25 @@ final class TargetKeeper {
     /** The hashes of the targets that were given up since the pool last changed. */
     private final Queue<Integer> earlier = EvictingQueue.create(MAX_EARLIER_TARGETS);
 
+    private final TuningSchedule tuning = new TuningSchedule();
     private Target target = Target.NONE;
     private Step step = Step.NONE;
     private @Nullable PlanInput lastInput;
     private LoadOrder lastOrder = LoadOrder.EMPTY;
     private long lastLocalLinks;
     private long targetsMade;
+
+    /** Why a target is computed again. */
+    private enum Cause {
+        /**
+         * The workers, the models or their demand differ, so an earlier target may be right again.
+         */
+        POOL_CHANGED,
+        /** A model has begun to serve, or files have changed that the target does not name. */
+        SHARDS_CHANGED,
+        TUNING_DUE,
+        TARGET_REACHED
+    }
 
     /** Updates the target and the step. A follower starts from each placement of the leader. */
     void update(PlanInput input, LoadOrder order, Activity activity, PlacementSnapshot snapshot) {
@@ -45,25 +58,35 @@ final class TargetKeeper {
                         || links != lastLocalLinks
                         || !order.isEquivalent(lastOrder)
                         || (changed && !(snapshot.isLeader() && pool(before).equals(pool(input))));
-        boolean stale = poolChanged || (changed && !isProgress(before, input));
+        Set<String> due = tuning.takeDue(input, snapshot.nowMillis());
         boolean waits = step.moves().values().stream().anyMatch(move -> move.deadlineMillis() > 0);
         lastInput = input;
         lastLocalLinks = links;
+        Cause cause = null;
         if (poolChanged) {
-            earlier.clear();
-        } else if (!stale && (changed || waits || !isActive(input))) {
+            cause = Cause.POOL_CHANGED;
+        } else if (changed && !isProgress(before, input)) {
+            cause = Cause.SHARDS_CHANGED;
+        } else if (!due.isEmpty()) {
+            cause = Cause.TUNING_DUE;
+        } else if (changed || waits || !isActive(input)) {
             step = new StepBuilder(target, input, activity).build();
-            stale = isAtRest() && isActive(input);
+            cause = isAtRest() && isActive(input) ? Cause.TARGET_REACHED : null;
         }
-        if (stale) {
+        if (cause != null) {
             lastOrder = order;
-            replace(input.withDistances(snapshot.distances()), activity, poolChanged);
+            replace(
+                    TuningSchedule.restrict(input, due, target).withDistances(snapshot.distances()),
+                    activity,
+                    cause);
         }
     }
 
-    private void replace(PlanInput input, Activity activity, boolean poolChanged) {
+    private void replace(PlanInput input, Activity activity, Cause cause) {
         Target next = Target.of(input, lastOrder, isAtRest() ? Target.NONE : target);
-        if (!poolChanged && !next.assignments().equals(target.assignments())) {
+        if (cause == Cause.POOL_CHANGED) {
+            earlier.clear();
+        } else if (!next.assignments().equals(target.assignments())) {
             earlier.add(target.assignments().hashCode());
             boolean returns = earlier.contains(next.assignments().hashCode());
             next =

@@ -25,6 +25,9 @@ final class WorkerAllocation {
     static final Comparator<AssignedShard> SHARD_ORDER =
             Comparator.comparing(AssignedShard::modelId).thenComparing(AssignedShard::span);
 
+    /** An unsteady worker's mean connection must last this many times as long as a download. */
+    private static final int DOWNLOADS_PER_STAY = 4;
+
     private final PlanWorker worker;
     private final int index;
     private final long spareDiskBytes;
@@ -150,26 +153,27 @@ final class WorkerAllocation {
      * the disk space.
      */
     boolean accepts(ModelAllocation model, Span span) {
-        return mayKeep(model, span) && mayDownload(model, span);
+        return mayKeep(model, span) && mayDownload(model, span, model.spec().absence());
     }
 
     /**
      * The same for a shard that it is already assigned, whose download waits for no absent worker.
      */
     boolean mayKeep(ModelAllocation model, Span span) {
-        return canLoad(model.spec()) && accepts(model, span, shards);
+        return canLoad(model.spec()) && accepts(model, span, shards, SearchRules.of(model));
     }
 
     /** The same for a worker that can load the model, and keeps only the shards {@code beside}. */
-    boolean accepts(ModelAllocation model, Span span, List<PlannedShard> beside) {
+    boolean accepts(
+            ModelAllocation model, Span span, List<PlannedShard> beside, SearchRules rules) {
         for (AssignedShard failed : worker.failed()) {
             boolean within =
                     span.first() <= failed.span().first() && failed.span().end() <= span.end();
-            if (within && failed.modelId().equals(model.id()) && !model.ignoresFailures) {
+            if (within && failed.modelId().equals(model.id()) && !rules.ignoresFailures()) {
                 return false;
             }
         }
-        return hasDiskSpace(model, span, beside) && (!model.needsImages || supportsImages(span));
+        return hasDiskSpace(model, span, beside) && (!rules.needsImages() || supportsImages(span));
     }
 
     /** True unless it is known to be unable to serve the span for requests with images. */
@@ -187,8 +191,8 @@ final class WorkerAllocation {
     }
 
     /** False for a download that should wait for an absent worker to return. */
-    boolean mayDownload(ModelAllocation model, Span span) {
-        return switch (model.absence) {
+    boolean mayDownload(ModelAllocation model, Span span, PlanModel.Absence absence) {
+        return switch (absence) {
             case NONE -> true;
             case RECENT -> fitsBesideStored(model, span) || missingBytes(model, span) == 0;
             case BRIEF -> missingBytes(model, span) == 0;
@@ -206,6 +210,22 @@ final class WorkerAllocation {
     boolean hasSpareDisk(ModelAllocation model, Span span) {
         return model.costs().weightBytes(span) <= spareDiskBytes
                 || storedSpans(model.id()).contains(span);
+    }
+
+    /** The same, and it is likely to stay long enough to repay the download. */
+    boolean isWorthDownloading(ModelAllocation model, Span span) {
+        return hasSpareDisk(model, span)
+                && (isSteady()
+                        || DOWNLOADS_PER_STAY * downloadMillis(model, span)
+                                <= (double) worker.traits().stayMillis());
+    }
+
+    double downloadMillis(ModelAllocation model, Span span) {
+        return 1e3 * missingBytes(model, span) / SpanCosts.DOWNLINK_BYTES_PER_SECOND;
+    }
+
+    boolean isSteady() {
+        return worker.traits().isSteady();
     }
 
     /** Returns the bytes of a span's layers that are in none of its stored shards. */

@@ -19,6 +19,7 @@ import coop.sahkar.proto.Ticket;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.function.Function;
@@ -137,7 +138,8 @@ public final class PoolRouteSelector implements RouteSelector {
                                 affinityBonusMicros(request, offers),
                                 id.low())
                         .withPrompt(request.kv().expectedTokens(), model.manifest().width())
-                        .withMultiStage(needs.multiStageWorkers());
+                        .withMultiStage(needs.multiStageWorkers())
+                        .withOneWorker(model.minStages() <= 1);
         List<StageOffer> draining = needs.capable(candidates(needs, request, Phase.DRAINING));
         Optional<Router.Route> route =
                 search(needs, offers, draining, request.session() != null, terms);
@@ -151,8 +153,8 @@ public final class PoolRouteSelector implements RouteSelector {
     }
 
     /**
-     * Finds the cheapest route, through outgoing shards, or doubtful or leaving workers, only if it
-     * must.
+     * Finds the cheapest route, through outgoing shards, or unsteady, doubtful or leaving workers,
+     * only if it must.
      *
      * @param resumed whether the session has run before, so that departing stages may have it
      *     cached
@@ -169,19 +171,13 @@ public final class PoolRouteSelector implements RouteSelector {
         LinkCosts measured = new MeasuredLinkCosts(latencies, now);
         LinkCosts linkCosts = affinity.linkCosts(measured, losses.withPenalties(measured, now));
         int blocks = needs.model().manifest().blockCount();
-        boolean mustSplit = needs.model().minStages() > 1;
+
         Function<List<StageOffer>, Optional<Router.Route>> search =
                 candidates ->
                         needs.route(
                                 candidates,
                                 terms.positions(),
-                                usable ->
-                                        Router.route(blocks, usable, terms, linkCosts)
-                                                .map(route ->
-                                                        mustSplit
-                                                                ? route
-                                                                : Router.orOneWorker(
-                                                                        route, usable, terms)));
+                                usable -> Router.route(blocks, usable, terms, linkCosts));
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, needs.holders());
         Function<StageOffer, ShardKey> shard =
                 offer -> new ShardKey(needs.model().id(), offer.span());
@@ -192,9 +188,7 @@ public final class PoolRouteSelector implements RouteSelector {
                         .toList();
         List<StageOffer> lasting =
                 proven.stream()
-                        .filter(o ->
-                                (resumed && terms.isPreferred(o))
-                                        || !liveness.isOutgoing(o.workerId(), shard.apply(o)))
+                        .filter(o -> (resumed && terms.isPreferred(o)) || isLasting(o, needs))
                         .toList();
         Optional<Router.Route> cached =
                 resumed ? affinity.routeWithDeparting(proven, search) : Optional.empty();
@@ -203,6 +197,18 @@ public final class PoolRouteSelector implements RouteSelector {
                 .or(() -> proven.size() < staying.size() ? search.apply(proven) : Optional.empty())
                 .or(() -> search.apply(staying))
                 .or(() -> search.apply(offers));
+    }
+
+    /**
+     * An unsteady worker may serve a whole model, since its departure then affects no other stage.
+     */
+    private boolean isLasting(StageOffer offer, RouteRequirements needs) {
+        return !liveness.isOutgoing(
+                        offer.workerId(), new ShardKey(needs.model().id(), offer.span()))
+                && (offer.span().length() == needs.model().manifest().blockCount()
+                        || Objects.requireNonNull(needs.holders().get(offer.workerId()))
+                                .traits()
+                                .isSteady());
     }
 
     /**

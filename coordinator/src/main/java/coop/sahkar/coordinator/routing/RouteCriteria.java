@@ -16,6 +16,8 @@ import java.util.TreeSet;
  *     workers
  * @param promptTokens the length of the prompt, with its cached part; 0 if unknown
  * @param width the values in a row of the model
+ * @param allowsOneWorker whether a new session may stay on one worker that holds every layer in
+ *     several shards
  */
 public record RouteCriteria(
         int positions,
@@ -24,7 +26,8 @@ public record RouteCriteria(
         long seed,
         SortedSet<String> multiStageWorkers,
         int promptTokens,
-        int width) {
+        int width,
+        boolean allowsOneWorker) {
     public RouteCriteria {
         prefer = List.copyOf(prefer);
         multiStageWorkers = new TreeSet<>(multiStageWorkers);
@@ -32,12 +35,13 @@ public record RouteCriteria(
 
     /** Returns criteria that require only this many free positions. */
     static RouteCriteria capacityOnly(int positions) {
-        return new RouteCriteria(positions, List.of(), 0, 0, new TreeSet<>(), 0, 0);
+        return new RouteCriteria(positions, List.of(), 0, 0, new TreeSet<>(), 0, 0, false);
     }
 
     static RouteCriteria of(
             int positions, List<PreferredStage> prefer, long bonusMicros, long seed) {
-        return new RouteCriteria(positions, prefer, bonusMicros, seed, new TreeSet<>(), 0, 0);
+        return new RouteCriteria(
+                positions, prefer, bonusMicros, seed, new TreeSet<>(), 0, 0, false);
     }
 
     boolean isPreferred(StageOffer offer) {
@@ -57,11 +61,37 @@ public record RouteCriteria(
     /** Returns a copy in which these workers can serve several stages. */
     RouteCriteria withMultiStage(SortedSet<String> workerIds) {
         return new RouteCriteria(
-                positions, prefer, affinityBonusMicros, seed, workerIds, promptTokens, width);
+                positions,
+                prefer,
+                affinityBonusMicros,
+                seed,
+                workerIds,
+                promptTokens,
+                width,
+                allowsOneWorker);
     }
 
     RouteCriteria withPrompt(int tokens, int rowWidth) {
         return new RouteCriteria(
-                positions, prefer, affinityBonusMicros, seed, multiStageWorkers, tokens, rowWidth);
+                positions,
+                prefer,
+                affinityBonusMicros,
+                seed,
+                multiStageWorkers,
+                tokens,
+                rowWidth,
+                allowsOneWorker);
+    }
+
+    RouteCriteria withOneWorker(boolean allowed) {
+        return new RouteCriteria(
+                positions,
+                prefer,
+                affinityBonusMicros,
+                seed,
+                multiStageWorkers,
+                promptTokens,
+                width,
+                allowed);
     }
 }

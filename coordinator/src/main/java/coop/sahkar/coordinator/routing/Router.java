@@ -7,13 +7,14 @@ import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /**
  * Finds the chain of shards that covers a model exactly once with the shortest round trip per
  * token: the stage costs, the links between stages, and the link from the tail back to the head.
  * Among the best chains of all heads, the time for the prompt counts too. A worker serves several
  * stages only if all workers of the route support that, and there is no other chain, this one has
- * the session cached, or it {@linkplain #orOneWorker needs no network}. Pure.
+ * the session cached, or it needs no network. Pure.
  *
  * <p>This is a shortest path over (worker, layer). Only the cheapest few replicas of each span are
  * considered, so that the work does not grow quadratically with the number of replicas.
@@ -52,36 +53,39 @@ public final class Router {
         if (singleStage.isEmpty()) {
             return best(blockCount, multiStage, terms, linkCosts, true);
         }
-        if (terms.cachedTokens() == 0) {
-            return singleStage;
-        }
-        List<StageOffer> cached = multiStage.stream().filter(terms::isPreferred).toList();
-        return best(blockCount, cached, terms, linkCosts, true)
-                .filter(route -> route.micros() < singleStage.get().micros())
-                .or(() -> singleStage);
+        List<List<StageOffer>> alternatives =
+                terms.cachedTokens() > 0
+                        ? List.of(multiStage.stream().filter(terms::isPreferred).toList())
+                        : singleWorkers(singleStage.get(), multiStage, terms);
+        LinkCosts hops = terms.cachedTokens() > 0 ? linkCosts : LinkCosts.NONE;
+        return Stream.concat(
+                        singleStage.stream(),
+                        alternatives.stream()
+                                .flatMap(
+                                        some -> best(blockCount, some, terms, hops, true).stream()))
+                .min(Comparator.comparingLong(Route::micros));
     }
 
     /**
-     * Moves a new session's route onto one of its workers, if that holds every layer, and the hops
-     * would cost the response more than the pipeline saves the prompt.
+     * Returns the offers of each worker of a new session's route. One that holds every layer is
+     * faster alone, if the hops would cost the response more than the pipeline saves the prompt.
      */
-    static Route orOneWorker(Route route, List<StageOffer> offers, RouteCriteria terms) {
+    private static List<List<StageOffer>> singleWorkers(
+            Route route, List<StageOffer> offers, RouteCriteria terms) {
         String head = route.stages().getFirst().endpoint();
-        if (!terms.prefer().isEmpty()
+        if (!terms.allowsOneWorker()
+                || !terms.prefer().isEmpty()
                 || route.stages().stream()
                         .allMatch(
                                 stage -> MeasuredLinkCosts.isSameMachine(head, stage.endpoint()))) {
-            return route;
+            return List.of();
         }
-        int blockCount = route.stages().getLast().span().end();
         return route.stages().stream()
-                .map(StageOffer::workerId)
-                .filter(id -> terms.multiStageWorkers().contains(id))
-                .map(id -> offers.stream().filter(offer -> offer.workerId().equals(id)).toList())
-                .flatMap(own -> best(blockCount, own, terms, (_, _) -> 0, true).stream())
-                .min(Comparator.comparingLong(Route::micros))
-                .filter(alone -> alone.micros() < route.micros())
-                .orElse(route);
+                .map(stage ->
+                        offers.stream()
+                                .filter(offer -> offer.workerId().equals(stage.workerId()))
+                                .toList())
+                .toList();
     }
 
     /** The other stages' costs depend on the head, so each kind of head has its own graph. */

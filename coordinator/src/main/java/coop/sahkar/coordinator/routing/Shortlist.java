@@ -67,6 +67,7 @@ final class Shortlist {
 
     private boolean isLastChoice(PoolState state, ModelRecord model, StageOffer offer) {
         return !offer.hasCapacity((int) (MIN_FREE_SHARE * offer.kvCells()))
+                || !liveness.of(offer.workerId()).traits().isSteady()
                 || liveness.isDoubtful(
                         state, offer.workerId(), new ShardKey(model.id(), offer.span()));
     }

@@ -295,7 +295,7 @@ class DonorPlacementTest {
         assertThat(Plan.next(onOlder).shortfalls().toString())
                 .contains("no online worker can serve");
         assertThat(alone.assignments()).isEmpty();
-        assertThat(alone.shortfalls().toString()).contains("Upgrade a worker");
+        assertThat(alone.shortfalls().toString()).contains("knows the architecture future");
         assertThat(mixed.assignments()).containsOnlyKeys("a", "b", "c");
         assertThat(
                         mixed.assignments().values().stream()

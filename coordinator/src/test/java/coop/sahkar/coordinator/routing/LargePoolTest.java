@@ -76,6 +76,34 @@ class LargePoolTest {
     }
 
     @Test
+    void aNewChatAvoidsAnUnsteadyStage() {
+        attach(WORKERS);
+        liveness.availability()
+                .restore(
+                        new TreeMap<>(
+                                Map.of(
+                                        "seen/w0",
+                                        0L,
+                                        "online/w0",
+                                        3_600_000L,
+                                        "departures/w0",
+                                        10L)));
+        liveness.availability().observe(liveness.snapshot().values(), now);
+        assertThat(route(chat)).containsExactly("w2", "w1");
+    }
+
+    @Test
+    void theLimitsFollowThePoolAndTheHeap() {
+        long heap = 1L << 30;
+        assertThat(
+                        IntStream.of(5, 300, 3000)
+                                .map(workers ->
+                                        new PoolScale(workers).maxRunning(Policy.DEFAULT, heap)))
+                .containsExactly(64, 600, 2048);
+        assertThat(new PoolScale(5).maxWaiting(Policy.DEFAULT, heap)).isEqualTo(128);
+    }
+
+    @Test
     void aBurstBetweenTwoScansFillsEveryWorker() {
         attach(WORKERS);
         Set<String> used = new TreeSet<>();

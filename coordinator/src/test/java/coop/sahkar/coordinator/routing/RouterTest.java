@@ -294,12 +294,9 @@ class RouterTest {
                 RouteCriteria.capacityOnly(1)
                         .withPrompt(promptTokens, 4096)
                         .withMultiStage(new TreeSet<>(List.of("a", "b")));
-        Router.Route split = Router.route(4, offers, terms, (_, _) -> 300).orElseThrow();
+        Router.Route route =
+                Router.route(4, offers, terms.withOneWorker(true), (_, _) -> 300).orElseThrow();
 
-        assertThat(
-                        Router.orOneWorker(split, offers, terms).stages().stream()
-                                .map(StageOffer::workerId)
-                                .distinct())
-                .hasSize(workers);
+        assertThat(route.stages().stream().map(StageOffer::workerId).distinct()).hasSize(workers);
     }
 }

@@ -30,6 +30,8 @@ final class DonorDisk {
     private final SequencedMap<ShardKey, ShardFile> files = new LinkedHashMap<>();
 
     private long downloadedBytes;
+    private long firstFillBytes;
+    private boolean filled;
 
     /** An incomplete file takes its full size, and is resumed. */
     private static final class ShardFile {
@@ -54,6 +56,11 @@ final class DonorDisk {
 
     long downloadedBytes() {
         return downloadedBytes;
+    }
+
+    /** Returns what it downloaded until its first shard was complete. */
+    long firstFillBytes() {
+        return firstFillBytes;
     }
 
     boolean isComplete(ShardKey key) {
@@ -137,10 +144,12 @@ final class DonorDisk {
             long bytes = Math.min(budget, layerBytes(footprint, layer) - file.partialBytes);
             budget -= bytes;
             downloadedBytes += bytes;
+            firstFillBytes += filled ? 0 : bytes;
             file.partialBytes += bytes;
             if (file.partialBytes == layerBytes(footprint, layer)) {
                 file.layers.set(layer);
                 file.missingLayers--;
+                filled |= file.missingLayers == 0;
                 file.partialBytes = 0;
             }
         }

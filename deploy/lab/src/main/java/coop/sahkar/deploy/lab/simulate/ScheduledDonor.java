@@ -244,6 +244,9 @@ final class ScheduledDonor {
             if (!busy && !disk.isComplete(key)) {
                 disk.fetch(key, footprint, seconds);
                 busy = true;
+                if (disk.isComplete(key)) {
+                    week.onEvent(machine.id() + " has fetched " + key.description());
+                }
             }
             if (disk.isComplete(key)) {
                 int cells = shard.instance.spec().kvCells();

@@ -19,7 +19,8 @@ import org.jspecify.annotations.Nullable;
  *     route
  * @param shrunkContexts how often a listed context shrank although memory allowed the previous one
  * @param shrunkContextsLackingMemory how often one shrank while it did not
- * @param dailyBytes the downloads of each day; the first day's include the publications
+ * @param dailyBytes the downloads of each day; the first day's include the publications. A public
+ *     pool's leave out each donor's first shard
  * @param waitSeconds how long each answered request waited for its route, in ascending order
  * @param churn null unless the pool is public
  */
@@ -125,6 +126,6 @@ public record WeekReport(
                 waitSeconds(0.5),
                 waitSeconds(0.99),
                 waitSeconds(1),
-                churn == null ? "" : "\n  " + churn.text());
+                churn == null ? "" : "\n" + churn.text());
     }
 }

@@ -196,8 +196,15 @@ public final class WeekSimulation implements PlanOutcome {
                                 .reduce(endOfDay, Math::min));
                 arrivals.forEach(this::startChat);
             }
-            dailyBytes.add(downloadedBytes() - countedBytes);
-            countedBytes = downloadedBytes();
+            long bytes =
+                    downloadedBytes()
+                            - (scenario.isPublic()
+                                    ? donors.values().stream()
+                                            .mapToLong(donor -> donor.disk.firstFillBytes())
+                                            .sum()
+                                    : 0);
+            dailyBytes.add(bytes - countedBytes);
+            countedBytes = bytes;
             heldBytes += donors.values().stream().mapToLong(ScheduledDonor::heldBytes).sum();
         }
         return new WeekReport(
@@ -315,6 +322,7 @@ public final class WeekSimulation implements PlanOutcome {
                         now,
                         liveness.modelsInOutage(Liveness.MAX_OUTAGE_MILLIS / 2),
                         liveness::resumesAtMillis);
+        liveness.availability().observe(snapshot.presence().values(), now);
         for (Command command : controller.decide(snapshot)) {
             if (command instanceof AdoptPlacement) {
                 apply(command);
