@@ -11,9 +11,8 @@ import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.common.Scaling;
+import coop.sahkar.deploy.lab.crowd.CrowdBench;
 import coop.sahkar.deploy.lab.load.GatewayReport;
-import coop.sahkar.deploy.lab.load.LogReport;
-import coop.sahkar.deploy.lab.load.PlannerBench;
 import coop.sahkar.deploy.lab.load.RecordBench;
 import coop.sahkar.deploy.lab.speed.BenchPlan;
 import coop.sahkar.deploy.lab.speed.BenchReport;
@@ -77,7 +76,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --speculative --delay 25 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --distance --delay 60 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --distance --delay 60 --uplink 25 --stages 2 --emulated-gpu",
-            "  sahkar bench --planner",
+            "  sahkar bench --crowd --donors 1000",
             "  sahkar bench --mechanisms --model other.gguf",
             "  sahkar bench --multi-turn --prompt 400",
             "  sahkar bench --shared-prefix --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
@@ -88,7 +87,6 @@ import picocli.CommandLine.Option;
             "  sahkar bench --cold-start --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --gateway",
-            "  sahkar bench --log",
             "  sahkar bench --record",
             "",
             "Keep the machine otherwise idle, with one core per worker thread."
@@ -100,10 +98,6 @@ final class BenchCommand extends Subcommand {
     private static final int TOKENS = 64;
     private static final int MIN_TOKENS = 16;
     private static final int MAX_STAGES = 64;
-    private static final int POOL_WORKERS = 10_000;
-    private static final int POOL_MODELS = 100;
-    private static final int POOL_CHANGES = 500;
-    private static final int POOL_REPLACED = 3;
 
     @Option(
             names = "--shape",
@@ -194,12 +188,6 @@ final class BenchCommand extends Subcommand {
     private @Nullable String json;
 
     @Option(
-            names = "--planner",
-            description =
-                    "Benchmark the planner instead: a synthetic pool of 10,000 workers and 100 models, with three workers replaced before each plan.")
-    private boolean planner;
-
-    @Option(
             names = "--mechanisms",
             description =
                     "Measure the JIT warm-up and the boundary log on disk instead, each with and without.")
@@ -231,7 +219,7 @@ final class BenchCommand extends Subcommand {
 
     @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
 
-    @Mixin private LogBenchOptions log = new LogBenchOptions();
+    @Mixin private CrowdBenchOptions crowd = new CrowdBenchOptions();
 
     @Mixin private DraftBenchOptions drafts = new DraftBenchOptions();
 
@@ -258,8 +246,8 @@ final class BenchCommand extends Subcommand {
         if (gateway.enabled()) {
             return benchGateway();
         }
-        if (planner) {
-            return benchPlanner();
+        if (crowd.enabled()) {
+            return benchCrowd();
         }
         if (embeddings.enabled()) {
             return benchEmbeddings();
@@ -276,9 +264,7 @@ final class BenchCommand extends Subcommand {
         if (publicRecord) {
             return benchRecord();
         }
-        if (log.enabled()) {
-            return benchLog();
-        }
+
         if (distance.enabled()) {
             return benchDistance();
         }
@@ -479,9 +465,12 @@ final class BenchCommand extends Subcommand {
         return file == null ? SahkarHome.folder().resolve(BUNDLED_FILE) : file;
     }
 
-    private int benchLog() throws IOException {
-        LogReport figures = log.measure(this::reportStep);
-        return print(figures, figures.table());
+    private int benchCrowd() throws IOException, InterruptedException {
+        Map<String, Number> figures = crowd.measure(this::reportStep);
+        print(figures, CrowdBenchOptions.table(figures));
+        return figures.getOrDefault(CrowdBench.FAILURES, 0).intValue() == 0
+                ? ExitCode.OK
+                : ExitCode.FAILED;
     }
 
     private int benchRecord() throws IOException, InterruptedException {
@@ -503,26 +492,6 @@ final class BenchCommand extends Subcommand {
         } catch (BenchException | CoordinatorException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
-    }
-
-    private int benchPlanner() throws IOException {
-        reportStep("planning for %,d workers and %d models".formatted(POOL_WORKERS, POOL_MODELS));
-        PlannerBench.Result result =
-                PlannerBench.run(POOL_WORKERS, POOL_MODELS, POOL_CHANGES, POOL_REPLACED, 1);
-        writeJson(result);
-        if ("-".equals(json)) {
-            return ExitCode.OK;
-        }
-        out().printf("first plan of an empty pool  %8.1f ms%n", result.firstMillis());
-        out().printf("planning a change, p50       %8.1f ms%n", result.p50Millis());
-        out().printf("planning a change, p99       %8.1f ms%n", result.p99Millis());
-        out().printf("planning a change, slowest   %8.1f ms%n", result.worstMillis());
-        out().printf("models without a route       %8d%n", result.lostModels());
-        out().printf(
-                        "bytes fetched / bytes lost   %8.3f%n",
-                        (double) result.movedBytes() / Math.max(1, result.lostBytes()));
-        out().flush();
-        return ExitCode.OK;
     }
 
     private int benchMechanisms() throws IOException {

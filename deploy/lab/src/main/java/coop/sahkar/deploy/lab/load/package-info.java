@@ -1,4 +1,4 @@
-/** Load benchmarks of the gateway, the Raft log and the planner. */
+/** Load benchmarks of the gateway and the public record. */
 @NullMarked
 package coop.sahkar.deploy.lab.load;
 

@@ -126,6 +126,20 @@ public final class NodeProcess implements AutoCloseable {
             Path folder,
             @Nullable NamespaceNetwork network)
             throws IOException {
+        List<String> arguments =
+                new ArrayList<>(join.isEmpty() ? List.of() : List.of("join", join));
+        arguments.addAll(List.of("--listen", listen, "--raft-listen", raftListen));
+        return coordinator(launcher, id, arguments, folder, network);
+    }
+
+    /** The same with any subcommand and options. */
+    public static NodeProcess coordinator(
+            Path launcher,
+            String id,
+            List<String> arguments,
+            Path folder,
+            @Nullable NamespaceNetwork network)
+            throws IOException {
         Path data = Files.createDirectories(folder.resolve(id));
         Path emptySettings = data.resolve("settings.properties");
         if (!Files.exists(emptySettings)) {
@@ -133,11 +147,8 @@ public final class NodeProcess implements AutoCloseable {
         }
         Path log = data.resolve("output.txt");
         List<String> command = new ArrayList<>(List.of(launcher.toString(), "coordinator"));
-        if (!join.isEmpty()) {
-            command.addAll(List.of("join", join));
-        }
-        command.addAll(List.of("--exit-with-parent", "--id", id, "--listen", listen));
-        command.addAll(List.of("--raft-listen", raftListen, "--data", data.toString()));
+        command.addAll(arguments);
+        command.addAll(List.of("--exit-with-parent", "--id", id, "--data", data.toString()));
         command.addAll(List.of("--config", emptySettings.toString()));
         if (network != null) {
             command.add("--expose-without-encryption");
@@ -184,7 +195,7 @@ public final class NodeProcess implements AutoCloseable {
         return id;
     }
 
-    long pid() {
+    public long pid() {
         return process == null ? 0 : process.pid();
     }
 

@@ -1,0 +1,148 @@
+package coop.sahkar.deploy.lab.crowd;
+
+import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.deploy.lab.common.BenchException;
+import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.Transport;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.security.GeneralSecurityException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManager;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/** Members with default limits who call the HTTPS API, each coordinator in turn. */
+final class Callers implements AutoCloseable {
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    private static final int MAX_ERROR_CHARS = 300;
+
+    /** Each has one HTTP/2 connection to each coordinator. */
+    private static final int CLIENTS = 4;
+
+    private final List<String> coordinators;
+    private final List<HttpClient> clients;
+    private final List<String> keys = new ArrayList<>();
+    private final AtomicInteger failures = new AtomicInteger();
+    private volatile String lastFailure = "";
+    private int sent;
+
+    Callers(List<String> coordinators, Transport transport) throws GeneralSecurityException {
+        SSLContext tls = SSLContext.getInstance("TLS");
+        tls.init(
+                null,
+                new TrustManager[] {transport.trustManager(PeerRule.COORDINATOR).orElseThrow()},
+                null);
+        this.coordinators = coordinators;
+        this.clients =
+                Stream.generate(() ->
+                                HttpClient.newBuilder()
+                                        .sslContext(tls)
+                                        .proxy(HttpClient.Builder.NO_PROXY)
+                                        .executor(Runnable::run)
+                                        .build())
+                        .limit(CLIENTS)
+                        .toList();
+    }
+
+    void addMember(String operatorKey) {
+        String body = Json.write(Map.of("account", "member" + keys.size()));
+        keys.add(
+                json(request(0, "/v1/keys?reason=benchmark", operatorKey)
+                                .POST(HttpRequest.BodyPublishers.ofString(body)))
+                        .path("secret")
+                        .asString());
+    }
+
+    JsonNode status(int coordinator) {
+        return json(request(coordinator, "/status", keys.getFirst()));
+    }
+
+    private JsonNode json(HttpRequest.Builder request) {
+        HttpResponse<String> response = send(request).join();
+        if (response.statusCode() / 100 != 2) {
+            throw new BenchException(
+                    "%s failed: %s".formatted(response.uri().getPath(), response.body()));
+        }
+        return JsonMapper.shared().readTree(response.body());
+    }
+
+    CompletableFuture<?> get(String path) {
+        return check(next(path), "");
+    }
+
+    CompletableFuture<?> chat(String model, int tokens) {
+        String body =
+                Json.write(
+                        Map.of(
+                                "model",
+                                model,
+                                "max_tokens",
+                                tokens,
+                                "stream",
+                                true,
+                                "messages",
+                                List.of(Map.of("role", "user", "content", "Question " + sent))));
+        return check(
+                next("/v1/chat/completions").POST(HttpRequest.BodyPublishers.ofString(body)),
+                "\"length\"");
+    }
+
+    private HttpRequest.Builder next(String path) {
+        sent++;
+        return request(sent % coordinators.size(), path, keys.get(sent % keys.size()));
+    }
+
+    private HttpRequest.Builder request(int coordinator, String path, String key) {
+        return HttpRequest.newBuilder(URI.create("https://" + coordinators.get(coordinator) + path))
+                .header("authorization", "Bearer " + key)
+                .header("content-type", "application/json");
+    }
+
+    private CompletableFuture<HttpResponse<String>> send(HttpRequest.Builder request) {
+        return clients.get(sent % CLIENTS)
+                .sendAsync(request.build(), HttpResponse.BodyHandlers.ofString())
+                .orTimeout(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+    }
+
+    private CompletableFuture<?> check(HttpRequest.Builder request, String expected) {
+        return send(request)
+                .thenAccept(response -> {
+                    if (response.statusCode() != 200 || !response.body().contains(expected)) {
+                        fail(response.body());
+                    }
+                })
+                .exceptionally(error -> {
+                    fail(error.toString());
+                    return null;
+                });
+    }
+
+    private void fail(String text) {
+        failures.incrementAndGet();
+        lastFailure = text.substring(Math.max(0, text.length() - MAX_ERROR_CHARS)).strip();
+    }
+
+    int failures() {
+        return failures.get();
+    }
+
+    String lastFailure() {
+        return lastFailure;
+    }
+
+    @Override
+    public void close() {
+        clients.forEach(HttpClient::shutdownNow);
+    }
+}
