@@ -18,11 +18,13 @@ import java.security.KeyFactory;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.security.PrivateKey;
-import java.security.Signature;
+import java.security.interfaces.EdECPrivateKey;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.security.spec.X509EncodedKeySpec;
 import java.util.Arrays;
 import java.util.HexFormat;
+import org.bouncycastle.crypto.params.Ed25519PrivateKeyParameters;
+import org.bouncycastle.crypto.signers.Ed25519Signer;
 
 /**
  * This coordinator's Ed25519 key for session tickets. It is generated at the first start and never
@@ -35,12 +37,17 @@ public final class TicketSigner implements TicketSealer {
     private static final int MAX_KEY_FILE_BYTES = 1024;
 
     private final String keyId;
-    private final PrivateKey privateKey;
+
+    /** Bouncy Castle signs many times as fast as the JDK, and every request needs a ticket. */
+    private final Ed25519PrivateKeyParameters privateKey;
+
     private final byte[] publicKey;
 
     private TicketSigner(String keyId, PrivateKey privateKey, byte[] publicKey) {
         this.keyId = keyId;
-        this.privateKey = privateKey;
+        this.privateKey =
+                new Ed25519PrivateKeyParameters(
+                        ((EdECPrivateKey) privateKey).getBytes().orElseThrow());
         this.publicKey = publicKey;
     }
 
@@ -66,19 +73,15 @@ public final class TicketSigner implements TicketSealer {
 
     @Override
     public SealedTicket seal(Ticket ticket) {
-        return Tickets.seal(ticket, keyId, privateKey);
+        return Tickets.sealWith(ticket, keyId, this::sign);
     }
 
-    /** Signs data other than a ticket; the content must start with a domain separator. */
+    /** Signs data; anything but a ticket must start with a domain separator. */
     byte[] sign(byte[] content) {
-        try {
-            Signature signature = Signature.getInstance(ALGORITHM);
-            signature.initSign(privateKey);
-            signature.update(content);
-            return signature.sign();
-        } catch (GeneralSecurityException e) {
-            throw new IllegalStateException("Ed25519 signing failed", e);
-        }
+        Ed25519Signer signer = new Ed25519Signer();
+        signer.init(true, privateKey);
+        signer.update(content, 0, content.length);
+        return signer.generateSignature();
     }
 
     String keyId() {

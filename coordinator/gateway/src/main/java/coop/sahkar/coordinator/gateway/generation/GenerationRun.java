@@ -317,7 +317,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
             case HeadAction.Probe(var call, long timeoutMillis) ->
                     headCall(call)
                             .probe(
-                                    timeoutMillis,
+                                    LivenessProbe.timeoutMillis(
+                                            timeoutMillis, runner.admission().admittedCount()),
                                     runner.timer(),
                                     alive -> submit(new Event.Probed(call, alive)));
             case HeadAction.Cancel(var call, var reason) -> headCall(call).cancel(reason);

@@ -1334,7 +1334,9 @@ public final class GenerationStateMachine {
          */
         boolean tryStartProbe(long waitingSinceMillis, long nowMillis) {
             long silentMillis = nowMillis - Math.max(waitingSinceMillis, silentSinceMillis);
-            if (probing || silentMillis < silenceThresholdMillis()) {
+            if (probing
+                    || silentMillis < MIN_SILENCE_MILLIS
+                    || silentMillis < silenceThresholdMillis()) {
                 return false;
             }
             probing = true;

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -10,6 +11,8 @@ import java.util.function.Consumer;
  * #complete} may be called at any time. Thread-safe.
  */
 final class LivenessProbe {
+    private static final int STREAMS_PER_TIMEOUT = 32;
+
     private final Consumer<Boolean> onResult;
     private final BooleanSupplier receivedAnything;
     private final Consumer<Runnable> afterPendingIo;
@@ -33,6 +36,18 @@ final class LivenessProbe {
         this.afterPendingIo = afterPendingIo;
         this.afterTimeout = afterTimeout;
         this.onResult = onResult;
+    }
+
+    /**
+     * Lengthens a timeout at a busy gateway, where a probe also queues in the relay. A false
+     * verdict there would add a new connection's handshakes to the load.
+     */
+    static long timeoutMillis(long idleMillis, int streams) {
+        return Math.max(
+                idleMillis,
+                Math.min(
+                        GatewayLimits.HEAD_CONNECT_MILLIS,
+                        idleMillis * streams / STREAMS_PER_TIMEOUT));
     }
 
     /** Starts the timeout for a probe that was submitted but may not be written yet. */
