@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.server.coordinator;
 
+import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.LastKnownMembership;
@@ -91,10 +92,13 @@ final class SuggestedCommands {
 
     private static String format(List<String> arguments) {
         return arguments.stream()
-                .map(word ->
-                        word.matches("[\\w@%+=:,./-]+")
-                                ? word
-                                : "'" + word.replace("'", "'\\''") + "'")
+                .map(word -> word.matches("[\\w@%+=:,./-]+") ? word : quote(word))
                 .collect(Collectors.joining(" ", "sahkar ", ""));
+    }
+
+    private static String quote(String word) {
+        return WindowsProcess.IS_WINDOWS
+                ? '"' + word + '"'
+                : "'" + word.replace("'", "'\\''") + "'";
     }
 }
