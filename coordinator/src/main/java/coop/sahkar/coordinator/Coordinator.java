@@ -15,10 +15,13 @@ import coop.sahkar.coordinator.control.CoordinatorFeatures;
 import coop.sahkar.coordinator.control.CoordinatorPeers;
 import coop.sahkar.coordinator.control.DirectLinksService;
 import coop.sahkar.coordinator.control.GatewayAddresses;
+import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.control.LimitsManager;
 import coop.sahkar.coordinator.control.ModelDemandLoop;
 import coop.sahkar.coordinator.control.ModelFits;
 import coop.sahkar.coordinator.control.ModelsService;
+import coop.sahkar.coordinator.control.NodeExpiry;
+import coop.sahkar.coordinator.control.PoolHealth;
 import coop.sahkar.coordinator.control.PoolService;
 import coop.sahkar.coordinator.control.PoolStatusView;
 import coop.sahkar.coordinator.control.ProblemExplainer;
@@ -26,7 +29,6 @@ import coop.sahkar.coordinator.control.RecordService;
 import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
 import coop.sahkar.coordinator.control.TicketVerifier;
-import coop.sahkar.coordinator.control.UnknownArchitectures;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
 import coop.sahkar.coordinator.control.WorkerControlService;
@@ -38,6 +40,7 @@ import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.placement.PlacementLoop;
 import coop.sahkar.coordinator.raft.RaftMembers;
@@ -46,7 +49,6 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
-import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
 import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
@@ -131,6 +133,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     private final WithdrawalLoop withdrawals;
     private final VoteLoop votes;
+    private final LeaderLoop expiry;
+    private final ObservationSaver observations;
     private final AdoptedModels adoptedModels;
     private final RelayComponents relay;
     private final CoordinatorIdentity identity;
@@ -186,10 +190,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.sealer = signer;
         this.repairLog = new RepairLog(time::monotonicMillis);
         PoolRouteRepairer repairs = repairs(log, latencies, losses, signer, clock);
-        PlanOutcome plan = new UnknownArchitectures(placement, log, placement::lastInput);
+
         RouteSelector selector =
-                createRouter(log, liveness, latencies, losses, plan::reason, signer, random, clock);
-        this.routes = new OnDemandRoutes(log, liveness, plan, selector, repairs, time::unixMillis);
+                createRouter(
+                        log, liveness, latencies, losses, placement::reason, signer, random, clock);
+        this.routes =
+                new OnDemandRoutes(log, liveness, placement, selector, repairs, time::unixMillis);
         this.demand = new ModelDemandLoop(log, routes, time);
         this.routesService = new RoutesService(tickets, repairs, repairLog);
         this.audits = new AuditLoop(log, liveness, unixMillis, time);
@@ -203,6 +209,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.withdrawals =
                 new WithdrawalLoop(log, liveness, unixMillis, workerControl::setRemoved, time);
         this.votes = new VoteLoop(log, unixMillis, time);
+        this.expiry = NodeExpiry.loop(log, liveness, time);
+        this.observations = createObservationSaver();
         this.publicRecord = new RecordService(log, signer);
         this.cluster = createClusterService(leases);
         this.segments = new SegmentLoop(log, time);
@@ -215,6 +223,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
         this.ledger = LedgerComponents.of(id, log, random, unixMillis, time);
         this.events = new PoolEventLoop(log, ledger.dashboard(), liveness, repairLog, time);
+    }
+
+    private ObservationSaver createObservationSaver() {
+        return new ObservationSaver(
+                directory, log, liveness.availability(), relay.manager().budget(), time);
     }
 
     private CoordinatorPeers createPeers() {
@@ -297,7 +310,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     private PlacementLoop createPlacementLoop(LatencyTable latencies) {
-        SavedWaits waits = new SavedWaits(directory.waits());
+        SavedNumbers waits = new SavedNumbers(directory.waits());
         return new PlacementLoop(
                 log, liveness, relay.monitor(), latencies, waits.read(), waits::write, time);
     }
@@ -317,7 +330,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 placement::target,
                 placement::moves,
                 time::unixMillis,
-                relay.manager()::relayedBytes);
+                relay.manager());
     }
 
     private ModelsService createModelsService(LongSupplier unixMillis) {
@@ -415,6 +428,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     }
 
     private void startLoops() {
+        observations.start();
+        expiry.start();
         workerControl.start(statusView::status, members::revocationOfWorker);
         placement.start();
         demand.start();
@@ -545,6 +560,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
      */
     public void onCopyChanged() {
         workerControl.requestSend();
+    }
+
+    /** Sets the bytes that this coordinator relays per month; 0 for no limit. */
+    public void setRelayBudget(long bytes) {
+        relay.manager().budget().setMonthlyBytes(bytes);
     }
 
     /**
@@ -697,6 +717,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return statusView.status();
     }
 
+    @Override
+    public PoolHealth health() {
+        return statusView.health();
+    }
+
     /** Lists the models, sorted by name, with their readiness. */
     @Override
     public List<ModelStatus> models() {
@@ -820,12 +845,14 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     @Override
     public int maxConcurrentGenerations() {
-        return log.state().policy().maxConcurrentGenerations();
+        return PoolScale.placed(log.state())
+                .maxRunning(log.state().policy(), Runtime.getRuntime().maxMemory());
     }
 
     @Override
     public int maxWaitingGenerations() {
-        return log.state().policy().maxWaitingGenerations();
+        return PoolScale.placed(log.state())
+                .maxWaiting(log.state().policy(), Runtime.getRuntime().maxMemory());
     }
 
     @Override
@@ -870,6 +897,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         clusterMonitor.close();
         leaderMonitor.close();
         placement.close();
+        expiry.close();
+        observations.close();
         identity.close();
         limits.close();
         peers.close();

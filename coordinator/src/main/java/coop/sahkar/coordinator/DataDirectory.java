@@ -20,9 +20,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * A coordinator's data directory, locked by one process at a time. It contains {@code identity}
  * (the owner), {@code log/} (the replicated log), {@code record/} (the public record's sealed
- * segments), {@code ticket-key} (the ticket signing key), {@code waits} ({@link SavedWaits}),
- * {@code prefix-index} (where chats are cached) and {@code surroundings} (the last known Raft
- * address and membership).
+ * segments), {@code ticket-key} (the ticket signing key), {@code waits}, {@code availability} and
+ * {@code relay-usage} ({@link SavedNumbers}), {@code prefix-index} (where chats are cached) and
+ * {@code surroundings} (the last known Raft address and membership).
  */
 final class DataDirectory implements AutoCloseable {
     private static final String LOCK_FILE = "lock";
@@ -189,6 +189,14 @@ final class DataDirectory implements AutoCloseable {
 
     Path waits() {
         return path.resolve("waits");
+    }
+
+    Path availability() {
+        return path.resolve("availability");
+    }
+
+    Path relayUsage() {
+        return path.resolve("relay-usage");
     }
 
     Path prefixIndex() {

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.control.CoordinatorPasses;
 import coop.sahkar.coordinator.control.CoordinatorPeers;
+import coop.sahkar.coordinator.control.PoolHealth;
 import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.routing.ModelDemand;
@@ -31,6 +32,7 @@ import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.WorkerStatus;
 import io.grpc.BindableService;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
@@ -121,6 +123,15 @@ public interface GatewayPool {
     ModelDefaultsStatus defaults(String modelId);
 
     PoolStatus status();
+
+    default PoolHealth health() {
+        PoolStatus status = status();
+        return new PoolHealth(
+                status.getCoordinatorId(),
+                status.getLeaderId(),
+                status.getGeneration(),
+                status.getWorkersList().stream().filter(WorkerStatus::getPresent).count());
+    }
 
     /** Plans a model without changing the pool; fails if too many plans are queued. */
     CompletableFuture<ModelFit> fit(Candidate model);

@@ -35,6 +35,11 @@ public final class AuditLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AuditLoop.class);
     private static final int TICK_MILLIS = 500;
 
+    /**
+     * A large pool sends tasks to its workers no more often than once in this many scan intervals.
+     */
+    private static final int CHECK_SCANS = 3;
+
     /** Audits run this many times as often while a worker is under suspicion. */
     private static final int SUSPECT_SPEEDUP = 10;
 
@@ -74,7 +79,7 @@ public final class AuditLoop implements AutoCloseable {
      */
     public void start(ProbeRunner probes, Consumer<String> onExcluded) {
         loop.start(() -> tick(probes), TICK_MILLIS);
-        checkLoop.start(new PacedScan(liveness, 1, () -> check(onExcluded)), TICK_MILLIS);
+        checkLoop.start(new PacedScan(liveness, CHECK_SCANS, () -> check(onExcluded)), TICK_MILLIS);
     }
 
     private void check(Consumer<String> onExcluded) {

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.relay.RelayBudget;
 import coop.sahkar.coordinator.relay.RelayManager.ConnectResult;
 import coop.sahkar.coordinator.relay.Tunnel;
 import coop.sahkar.coordinator.relay.TunnelEnd;
@@ -64,7 +65,14 @@ final class GrpcTunnelEnd implements StreamObserver<RelayChunk>, TunnelEnd {
         require(current == null, "A relayed connection can be dialed only once.");
         check(service.authenticate(dial.getWorkerId(), dial.getToken()));
         check(service.authorize(dial));
-        check(service.relay().connect(dial.getTargetId(), this));
+        check(
+                service.relay()
+                        .connect(
+                                dial.getTargetId(),
+                                dial.hasTicket()
+                                        ? RelayBudget.Kind.TOKENS
+                                        : RelayBudget.Kind.DOWNLOADS,
+                                this));
     }
 
     private void onAnswer(@Nullable Tunnel current, RelayAnswer answer) {

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.placement.Forecast;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.placement.PlanWorker;
+import coop.sahkar.coordinator.placement.ShortfallMessages;
 import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Footprints;
@@ -270,7 +271,8 @@ public final class ModelFits implements AutoCloseable {
                         ? forecast.missingBytes()
                         : Math.min(forecast.missingBytes(), required - capacity.lentBytes());
         Optional<String> unknown =
-                UnknownArchitectures.explain(model.architecture(), current.get());
+                ShortfallMessages.unknownArchitecture(
+                        model.architecture(), current.get().workers());
         ModelFit.Builder fit =
                 model.describe(wanted)
                         .setUntested(UntestedArchitectures.contains(model.architecture()))

@@ -71,19 +71,19 @@ final class PeerSources {
 
     private static BitSet layers(WorkerPresence worker, HeldShard wanted) {
         BitSet layers = new BitSet();
-        Stream<HeldShard> served =
-                worker.shards().stream()
-                        .filter(ShardStatus::serving)
-                        .map(shard -> new HeldShard(shard.modelId(), shard.span()));
-        Stream.concat(served, worker.onDisk().stream())
-                .filter(held ->
-                        held.modelId().equals(wanted.modelId())
-                                && held.span().overlaps(wanted.span()))
-                .forEach(held ->
-                        layers.set(
-                                held.span().first(),
-                                Math.min(held.span().end(), wanted.span().end())));
+        for (ShardStatus shard : worker.shards()) {
+            if (shard.serving()) {
+                addOverlap(layers, new HeldShard(shard.modelId(), shard.span()), wanted);
+            }
+        }
+        worker.onDisk().forEach(held -> addOverlap(layers, held, wanted));
         return layers;
+    }
+
+    private static void addOverlap(BitSet layers, HeldShard held, HeldShard wanted) {
+        if (held.span().overlaps(wanted.span()) && held.modelId().equals(wanted.modelId())) {
+            layers.set(held.span().first(), Math.min(held.span().end(), wanted.span().end()));
+        }
     }
 
     private static int rank(String downloader, WorkerPresence peer) {

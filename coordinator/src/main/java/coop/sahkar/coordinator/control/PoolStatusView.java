@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacedMemory;
 import coop.sahkar.coordinator.placement.Target;
 import coop.sahkar.coordinator.placement.Target.ShortContext;
+import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
@@ -61,7 +62,6 @@ import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
-import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -89,11 +89,12 @@ public final class PoolStatusView {
     private volatile Function<String, Optional<ModelCopy>> copies = _ -> Optional.empty();
     private final LoadTestResults loadTests;
     private final ScanCache<String, PoolStatus> statuses;
+    private final ScanCache<String, Long> presentCounts;
     private final ScanCache<String, List<ModelStatus>> modelLists;
     private final ScanCache<String, ModelDefaultsStatus> modelDefaults;
     private final ScanCache<String, Set<Capability>> commonCapabilities;
     private final ContextLimits sessionCapacity = new ContextLimits();
-    private final ToLongFunction<String> relayedBytes;
+    private final RelayManager relay;
     private volatile IntSupplier running = () -> 0;
     private volatile IntSupplier waiting = () -> 0;
     private volatile Supplier<List<PeerDescription>> peers = List::of;
@@ -105,7 +106,6 @@ public final class PoolStatusView {
      * Creates the view.
      *
      * @param softwareVersion this release's version
-     * @param relayedBytes the bytes relayed by this coordinator to and from a worker, by id
      */
     public PoolStatusView(
             String coordinatorId,
@@ -121,7 +121,7 @@ public final class PoolStatusView {
             Supplier<Target> target,
             Supplier<Map<String, Move>> moves,
             LongSupplier unixMillis,
-            ToLongFunction<String> relayedBytes) {
+            RelayManager relay) {
         this.coordinatorId = coordinatorId;
         this.softwareVersion = softwareVersion;
         this.log = log;
@@ -135,8 +135,9 @@ public final class PoolStatusView {
         this.target = target;
         this.moves = moves;
         this.unixMillis = unixMillis;
-        this.relayedBytes = relayedBytes;
+        this.relay = relay;
         this.statuses = new ScanCache<>(liveness);
+        this.presentCounts = new ScanCache<>(liveness);
         this.modelLists = new ScanCache<>(liveness);
         this.modelDefaults = new ScanCache<>(liveness);
         this.commonCapabilities = new ScanCache<>(liveness);
@@ -166,6 +167,18 @@ public final class PoolStatusView {
         return statuses.get(log.leaderId(), this::scanStatus);
     }
 
+    public PoolHealth health() {
+        long present =
+                presentCounts.get(
+                        "",
+                        () ->
+                                liveness.snapshot().values().stream()
+                                        .filter(worker -> worker.state() == State.CONNECTED)
+                                        .count());
+        return new PoolHealth(
+                coordinatorId, log.leaderId(), log.state().placement().generation(), present);
+    }
+
     private PoolStatus scanStatus() {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
@@ -180,7 +193,7 @@ public final class PoolStatusView {
                         .setAudits(leadersAudits())
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
-        status.setRecord(recordStatus(state));
+        status.setRecord(recordStatus(state)).setRelay(relay.budget().usage());
         status.addAllCoordinators(CoordinatorFeatures.statuses(state.cluster()));
         String host = homeWorker;
         if (host != null) {
@@ -389,7 +402,7 @@ public final class PoolStatusView {
                 WorkerStatus.newBuilder()
                         .setHello(WorkerAdapter.hello(worker))
                         .addAllAssigned(assignments.shards(worker.id()))
-                        .setRelayedBytes(relayedBytes.applyAsLong(worker.id()));
+                        .setRelayedBytes(relay.relayedBytes(worker.id()));
         state.verifiedOwner(worker.id())
                 .ifPresent(
                         owner -> status.setOwnerVerified(true).getHelloBuilder().setOwner(owner));
@@ -408,6 +421,7 @@ public final class PoolStatusView {
             boolean hasReported = live.lastHeardMillis() > 0;
             boolean present = live.state() == State.CONNECTED;
             status.setPresent(present)
+                    .setUnsteady(!live.traits().isSteady())
                     .setLeaving(live.state() == State.LEAVING)
                     .setReach(
                             live.isReporting()

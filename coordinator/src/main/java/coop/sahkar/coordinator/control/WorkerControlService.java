@@ -41,6 +41,7 @@ import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -81,6 +82,9 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     /** Notices need a whole status, so a large pool sends them once in this many scan intervals. */
     private static final int NOTICE_SCANS = 5;
 
+    /** A large pool sends changes other than a placement once in this many scan intervals. */
+    private static final int SCANS_PER_PASS = 3;
+
     private final String coordinatorId;
     private final GatewayAddresses coordinators;
     private final ModelSources sources;
@@ -110,6 +114,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private volatile @Nullable Function<String, Command> revocation;
     private volatile Set<String> removedModels = Set.of();
     private volatile long sentAtMillis;
+
+    // Confined to the sender's thread.
+    private long sentGeneration;
+    private int skippedPasses;
 
     /**
      * Creates the service.
@@ -397,10 +405,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         }
     }
 
-    private List<String> coordinatorsFor(PeerOrigin worker) {
+    private List<String> coordinatorsFor(AddressScope worker) {
         return coordinators.get().stream()
                 .filter(address ->
-                        worker.scope() == AddressScope.MACHINE
+                        worker == AddressScope.MACHINE
                                 || AddressScope.ofEndpoint(address) != AddressScope.MACHINE)
                 .toList();
     }
@@ -431,8 +439,9 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                         Math.clamp(
                                 time.stretch(state.policy().leaseMillis()), 0, Integer.MAX_VALUE))
                 .addAllTicketKeys(AssignmentBuilder.ticketKeys(state))
-                .addAllCoordinators(coordinatorsFor(origin))
+                .addAllCoordinators(coordinatorsFor(origin.scope()))
                 .setRelayAddress(coordinators.own())
+                .setMaxBackoffMillis(PoolScale.of(state).maxBackoffMillis())
                 .setRelayToken(UnsafeByteOperations.unsafeWrap(tokens.tokenFor(workerId)))
                 .build();
     }
@@ -450,9 +459,9 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             try {
                 long delay = sentAtMillis + liveness.scale().scanMillis() - liveness.clockMillis();
                 if (delay > 0) {
-                    var _ = sender.schedule(this::sendAll, delay, TimeUnit.MILLISECONDS);
+                    var _ = sender.schedule(this::sendIfDue, delay, TimeUnit.MILLISECONDS);
                 } else {
-                    sender.execute(this::sendAll);
+                    sender.execute(this::sendIfDue);
                 }
             } catch (RejectedExecutionException e) {
                 LOG.debug("not sending assignments: the coordinator is shutting down");
@@ -475,11 +484,25 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                 .toList();
     }
 
-    private void sendAll() {
+    private void sendIfDue() {
         sentAtMillis = liveness.clockMillis();
         sendPending.set(false);
+        long generation = log.state().placement().generation();
+        if (liveness.scale().isLarge()
+                && generation == sentGeneration
+                && ++skippedPasses < SCANS_PER_PASS) {
+            requestSend();
+        } else {
+            sentGeneration = generation;
+            skippedPasses = 0;
+            sendAll();
+        }
+    }
+
+    private void sendAll() {
         List<WorkerConnection> connections = connections();
         Map<String, PeerOrigin> origins = new HashMap<>();
+        Map<AddressScope, List<String>> gateways = new EnumMap<>(AddressScope.class);
         connections.forEach(connection -> origins.put(connection.workerId(), connection.origin()));
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
@@ -515,7 +538,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                     leaving
                             ? AssignmentBuilder.forLeavingWorker(assignment, placeable)
                             : assignment);
-            connection.sendCoordinators(coordinatorsFor(connection.origin()));
+            connection.sendCoordinators(
+                    gateways.computeIfAbsent(connection.origin().scope(), this::coordinatorsFor));
             connection.sendClock();
             List<String> peers = plan.peers(id, connection.wantsDirectLinks(), measureRound);
             connection.sendMeasurePeers(LatencyAdapter.of(state, presence, peers));

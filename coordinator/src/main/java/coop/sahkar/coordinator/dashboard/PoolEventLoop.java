@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.dashboard;
 
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.PacedScan;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.state.DashboardState;
@@ -54,7 +55,7 @@ public final class PoolEventLoop implements AutoCloseable {
     }
 
     public void start() {
-        loop.start(this::tick, TICK_MILLIS);
+        loop.start(new PacedScan(liveness, 1, this::tick), TICK_MILLIS);
     }
 
     void tick() {

@@ -51,7 +51,7 @@ final class LoopbackProxy implements AutoCloseable {
     private void connect(Socket socket) throws IOException {
         socket.setTcpNoDelay(true);
         SocketEnd end = new SocketEnd(socket);
-        switch (relay.connect(workerId, end)) {
+        switch (relay.connect(workerId, RelayBudget.Kind.REQUESTS, end)) {
             case ConnectResult.Connected() -> end.start();
             case ConnectResult.Refused(var problem) -> {
                 LOG.info("cannot reach worker {}: {}", workerId, problem.message());

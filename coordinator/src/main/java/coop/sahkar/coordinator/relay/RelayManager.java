@@ -50,6 +50,7 @@ public final class RelayManager implements AutoCloseable {
     private final LeaseTable leases;
     private final IntSupplier bytesPerSecond;
     private final Time time;
+    private final RelayBudget budget;
     private final Tunnel.Context tunnelContext = new TunnelContext();
     private final ScheduledExecutorService timer;
     private final Map<String, RelayedWorker> workers = new LinkedHashMap<>(); // guarded by this
@@ -67,11 +68,10 @@ public final class RelayManager implements AutoCloseable {
         this.leases = leases;
         this.bytesPerSecond = bytesPerSecond;
         this.time = time;
+        this.budget = new RelayBudget(time::unixMillis);
         this.timer = time.newScheduler("sahkar-relay");
         long sweep = RelayLimits.SWEEP_MILLIS;
-        var _ =
-                timer.scheduleWithFixedDelay(
-                        this::closeIdleTunnels, sweep, sweep, TimeUnit.MILLISECONDS);
+        var _ = timer.scheduleWithFixedDelay(this::sweep, sweep, sweep, TimeUnit.MILLISECONDS);
     }
 
     /**
@@ -154,8 +154,12 @@ public final class RelayManager implements AutoCloseable {
      *
      * @param end the caller's end, already authorized by {@link RelayRules}
      */
-    public ConnectResult connect(String target, TunnelEnd end) {
-        Tunnel tunnel = new Tunnel(target, end, tunnelContext);
+    public ConnectResult connect(String target, RelayBudget.Kind kind, TunnelEnd end) {
+        Optional<Problem> overBudget = budget.refusal(kind);
+        if (overBudget.isPresent()) {
+            return new ConnectResult.Refused(overBudget.get());
+        }
+        Tunnel tunnel = new Tunnel(target, kind, end, tunnelContext);
         long callId;
         CallChannel channel;
         synchronized (this) {
@@ -217,6 +221,10 @@ public final class RelayManager implements AutoCloseable {
                         Problem.of(Problem.Kind.CANCELLED, "The caller has hung up."));
     }
 
+    public RelayBudget budget() {
+        return budget;
+    }
+
     /** Returns the bytes relayed to and from a worker since it first attached. */
     public long relayedBytes(String workerId) {
         synchronized (this) {
@@ -257,12 +265,14 @@ public final class RelayManager implements AutoCloseable {
         return proxyAddress(workerId).map(NetUtil::toSocketAddressString);
     }
 
-    private void closeIdleTunnels() {
+    /** Closes the tunnels that are idle or over the budget. */
+    private void sweep() {
         long idleCutoff =
                 time.nanoTime()
                         - TimeUnit.MILLISECONDS.toNanos(
                                 time.stretch(RelayLimits.IDLE_TIMEOUT_MILLIS));
         for (Tunnel tunnel : tunnels()) {
+            budget.refusal(tunnel.kind()).ifPresent(tunnel::close);
             if (tunnel.isIdleSince(idleCutoff)) {
                 tunnel.close(
                         Problem.of(Problem.Kind.WORKER_LOST, "A relayed connection was idle."));
@@ -316,6 +326,7 @@ public final class RelayManager implements AutoCloseable {
 
         @Override
         public long onBytes(Tunnel tunnel, int bytes) {
+            budget.add(tunnel.kind(), bytes);
             RelayedWorker worker;
             synchronized (RelayManager.this) {
                 worker = workers.get(tunnel.workerId());

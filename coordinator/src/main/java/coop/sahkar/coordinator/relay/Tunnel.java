@@ -44,6 +44,7 @@ public final class Tunnel {
     }
 
     private final String workerId;
+    private final RelayBudget.Kind kind;
     private final TunnelEnd caller;
     private final Context context;
 
@@ -54,11 +55,16 @@ public final class Tunnel {
     private boolean closed;
     private long lastActivityNanos;
 
-    Tunnel(String workerId, TunnelEnd caller, Context context) {
+    Tunnel(String workerId, RelayBudget.Kind kind, TunnelEnd caller, Context context) {
         this.workerId = workerId;
+        this.kind = kind;
         this.caller = caller;
         this.context = context;
         this.lastActivityNanos = context.nanoTime();
+    }
+
+    RelayBudget.Kind kind() {
+        return kind;
     }
 
     /** Returns the id of the called worker. */

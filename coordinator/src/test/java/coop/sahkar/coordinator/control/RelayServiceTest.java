@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
+import coop.sahkar.coordinator.relay.RelayBudget;
 import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.relay.RelayManager.ConnectResult;
 import coop.sahkar.coordinator.relay.RelayTokens;
@@ -424,6 +425,20 @@ class RelayServiceTest {
     }
 
     @Test
+    void aSpentBudgetEndsTunnelsAndRefusesNewOnes() throws Exception {
+        relay.budget().setMonthlyBytes(4);
+        AttachStream stream = attach("b");
+        RelayPeer caller = dial(dialRequest("a", "b"));
+        answer("b", stream.next(), true);
+        caller.sendText("hello");
+        await().until(() -> relay.budget().usage().getTokenBytes() == 5);
+
+        assertEnds(dial(dialRequest("a", "b")), "--relay-budget");
+        time.advance(Duration.ofSeconds(10));
+        assertEnds(caller, "--relay-budget");
+    }
+
+    @Test
     void throughputIsRateLimited() throws Exception {
         bytesPerSecond = 64 * 1024;
         AttachStream stream = attach("b");
@@ -488,10 +503,10 @@ class RelayServiceTest {
         AttachStream stream = attach("b");
         int max = 256;
         for (int i = 1; i <= max; i++) {
-            assertThat(relay.connect("b", new SilentEnd()))
+            assertThat(relay.connect("b", RelayBudget.Kind.TOKENS, new SilentEnd()))
                     .isEqualTo(new ConnectResult.Connected());
             if (i == max) {
-                assertThat(relay.connect("b", new SilentEnd()))
+                assertThat(relay.connect("b", RelayBudget.Kind.TOKENS, new SilentEnd()))
                         .as("a pending call counts")
                         .isInstanceOf(ConnectResult.Refused.class);
             }

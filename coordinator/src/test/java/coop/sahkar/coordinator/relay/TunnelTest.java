@@ -17,7 +17,7 @@ class TunnelTest {
     private final FakeContext context = new FakeContext();
     private final FakeEnd caller = new FakeEnd();
     private final FakeEnd worker = new FakeEnd();
-    private final Tunnel tunnel = new Tunnel("w", caller, context);
+    private final Tunnel tunnel = new Tunnel("w", RelayBudget.Kind.TOKENS, caller, context);
 
     private static final class FakeContext implements Tunnel.Context {
         final Queue<Runnable> scheduled = new ArrayDeque<>();

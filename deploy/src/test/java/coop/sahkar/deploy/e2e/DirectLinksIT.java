@@ -54,6 +54,8 @@ class DirectLinksIT {
                         "init",
                         "--name",
                         "forest",
+                        "--model-disk",
+                        "0",
                         "--exit-with-parent",
                         "--listen",
                         gateway,
@@ -130,6 +132,28 @@ class DirectLinksIT {
         assertThat(status().at("/repairs/last")).isEmpty();
         assertThat(node("hidden").output()).doesNotContain("is direct now");
         assertThat(run("status", "-v")).containsPattern("a +b +hole punch +\\d");
+    }
+
+    @Test
+    void aDownloadFromAnotherHomeLeavesTheRelay() throws Exception {
+        homes.addHome("a", Nat.DROPPING);
+        homes.addHome("b", Nat.DROPPING);
+        startWorker("a");
+        await().until(() -> status().findValuesAsString("reached").equals(List.of("relayed")));
+        run("publish", Distribution.bundledModel().toString());
+        // At this rate, the relay alone would need a minute.
+        run("policy", "set", "pool.relay_bytes_per_second=65536");
+        long before = status().at("/relay/download_bytes").asLong();
+
+        startWorker("b");
+        node("b").awaitOutput("The download from worker a is direct now");
+        await().until(() ->
+                status().at("/workers/1/shards/0/state").asString("").equals("serving"));
+
+        assertThat(status().at("/relay/download_bytes").asLong() - before)
+                .isBetween(1L, Files.size(Distribution.bundledModel()));
+        assertThat(run("status", "-v"))
+                .containsPattern("relayed by this coordinator .* of downloads; budget: ");
     }
 
     @Test

@@ -5,10 +5,13 @@ import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.grpc.GrpcSerializationFormats;
+import com.linecorp.armeria.common.util.BlockingTaskExecutor;
 import com.linecorp.armeria.server.HttpService;
+import com.linecorp.armeria.server.Route;
 import com.linecorp.armeria.server.Server;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServerListener;
+import com.linecorp.armeria.server.ServiceBindingBuilder;
 import com.linecorp.armeria.server.cors.CorsService;
 import com.linecorp.armeria.server.cors.CorsServiceBuilder;
 import com.linecorp.armeria.server.grpc.GrpcService;
@@ -68,6 +71,8 @@ import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
+import coop.sahkar.proto.v1.RelayGrpc;
+import coop.sahkar.proto.v1.WorkerControlGrpc;
 import io.grpc.BindableService;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.netty.channel.ChannelOption;
@@ -78,6 +83,7 @@ import java.net.ServerSocket;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -90,6 +96,15 @@ import org.slf4j.LoggerFactory;
 /** The pool's API server: HTTP/1.1, HTTP/2, server-sent events and gRPC on one port. */
 public final class Gateway implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Gateway.class);
+
+    /**
+     * These never block, and have their own threads, so that no report or token queues behind
+     * requests.
+     */
+    private static final Set<String> WORKER_STREAMS =
+            Set.of(
+                    WorkerControlGrpc.getAttachMethod().getFullMethodName(),
+                    RelayGrpc.getCarryMethod().getFullMethodName());
 
     private final Server server;
     private final GenerationRunner runner;
@@ -281,7 +296,7 @@ public final class Gateway implements AutoCloseable {
         InternetContact contact = new InternetContact(pool.time(), options.tunnel() != null);
         mount(builder, "/health/reachability", (_, _) -> contact.describe());
         builder.decorator(ForwardedCallers.unlessForwarded(contact::serve));
-        mountPool(builder, new PoolRoutes(poolMonitor));
+        mountPool(builder, poolMonitor, visibility);
         mountAdmin(builder, pool, options, tools, visibility, forwarder);
         mountGrpc(
                 builder,
@@ -381,7 +396,7 @@ public final class Gateway implements AutoCloseable {
                         HttpResponse.of(
                                 MediaType.parse("text/plain; version=0.0.4; charset=utf-8"),
                                 metrics.scrape()));
-        mount(builder, "/status", (context, _) -> pages.status(context));
+
         BrowserPages browser = new BrowserPages();
         mount(
                 builder,
@@ -467,7 +482,10 @@ public final class Gateway implements AutoCloseable {
         builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
     }
 
-    private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
+    private static void mountPool(
+            ServerBuilder builder, PoolMonitor monitor, VisibilityPolicy visibility) {
+        PoolRoutes routes = new PoolRoutes(monitor);
+        mount(builder, "/status", (context, _) -> monitor.status(visibility.visibility(context)));
         mount(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
         mount(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
         mount(builder, ApiPaths.CAPACITY, (context, _) -> routes.capacity(context));
@@ -559,15 +577,24 @@ public final class Gateway implements AutoCloseable {
                         .maxResponseMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
                         .useBlockingTaskExecutor(true)
                         .build();
-        builder.service(
-                grpc,
-                delegate ->
-                        delegate.decorate((inner, context, request) -> {
-                            context.clearRequestTimeout();
-                            context.setMaxRequestLength(
-                                    GatewayTls.maxRequestLength(request.path()));
-                            return inner.serve(context, GenerationService.limit(context, request));
-                        }));
+        HttpService unlimited =
+                grpc.decorate((inner, context, request) -> {
+                    context.clearRequestTimeout();
+                    context.setMaxRequestLength(GatewayTls.maxRequestLength(request.path()));
+                    return inner.serve(context, GenerationService.limit(context, request));
+                });
+        BlockingTaskExecutor streams =
+                BlockingTaskExecutor.builder()
+                        .threadNamePrefix("sahkar-worker-streams")
+                        .numThreads(Math.ceilDiv(Runtime.getRuntime().availableProcessors(), 2))
+                        .build();
+        for (Route route : grpc.routes()) {
+            ServiceBindingBuilder binding = builder.route().addRoute(route);
+            if (WORKER_STREAMS.contains(route.patternString().substring(1))) {
+                binding.blockingTaskExecutor(streams, true);
+            }
+            binding.build(unlimited);
+        }
     }
 
     private static Function<? super HttpService, CorsService> cors(List<String> origins) {

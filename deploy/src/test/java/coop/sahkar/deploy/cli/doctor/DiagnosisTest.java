@@ -70,6 +70,20 @@ class DiagnosisTest {
     }
 
     @Test
+    void theRelaysBudgetIsReportedBeforeAndAfterItIsSpent() {
+        pool.getRelayBuilder().setBudgetBytes(GIB).setRefusesDownloads(true);
+        assertFirst(Urgency.SOON, "relays no downloads for now");
+        pool.getRelayBuilder().setRefusesTokens(true);
+        assertFirst(Urgency.NOW, "has relayed its monthly 1.0 GiB");
+    }
+
+    @Test
+    void aRefusedPlacementIsReported() {
+        pool.getModelsBuilder(0).getMoveBuilder().setState("refused");
+        assertFirst(Urgency.NOW, "refuses its own next placement");
+    }
+
+    @Test
     void aRestoreAgesOut() {
         long oldest = NOW.minus(RestoreWarning.MAX_AGE).toEpochMilli();
         pool.getRestoreBuilder().setRestoredAtMillis(oldest);

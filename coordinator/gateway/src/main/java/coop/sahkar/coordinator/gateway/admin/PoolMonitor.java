@@ -27,6 +27,7 @@ import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.model.capacity.Fits;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.PeerDescription;
@@ -69,6 +70,8 @@ public final class PoolMonitor implements AutoCloseable {
     // The fields below are confined to the loop's thread.
     private final Map<PageVisibility, Snapshot> snapshots = new EnumMap<>(PageVisibility.class);
     private PoolStatus status = PoolStatus.getDefaultInstance();
+    private final Map<PageVisibility, HttpData> statusBodies = new EnumMap<>(PageVisibility.class);
+    private PoolStatus serializedStatus = PoolStatus.getDefaultInstance();
     private long polledAtMillis = Long.MIN_VALUE;
 
     /** The dashboard data for one visibility level, as JSON and as a server-sent event. */
@@ -119,6 +122,26 @@ public final class PoolMonitor implements AutoCloseable {
     /** {@code GET /v1/pool}. */
     HttpResponse snapshot(PageVisibility visibility) {
         return respondAsync(() -> freshSnapshot(visibility).json());
+    }
+
+    /** {@code GET /status}: placement, missing layers, latencies and repairs. */
+    public HttpResponse status(PageVisibility visibility) {
+        return respondAsync(() -> {
+            PoolStatus current = pool.status();
+            if (!current.equals(serializedStatus)) {
+                statusBodies.clear();
+            }
+            serializedStatus = current;
+            return statusBodies.computeIfAbsent(
+                    visibility,
+                    _ ->
+                            HttpData.wrap(
+                                    Json.bytes(
+                                            StatusFields.of(
+                                                    visibility == PageVisibility.NAMES
+                                                            ? current
+                                                            : names.redact(current)))));
+        });
     }
 
     /** {@code GET /v1/pool/machines}. */

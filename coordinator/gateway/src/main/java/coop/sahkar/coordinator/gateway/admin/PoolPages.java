@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.LargePacketProbe;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.control.PoolHealth;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Sunset;
@@ -13,13 +14,11 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.model.capacity.ModelStates;
-import coop.sahkar.model.capacity.StatusFields;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.v1.ModelStatus;
-import coop.sahkar.proto.v1.PoolStatus;
 import java.time.Instant;
 import java.util.List;
 import java.util.TreeMap;
@@ -27,7 +26,7 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** Serves the informational endpoints: models, health, status and the plain-text welcome page. */
+/** Serves the informational endpoints: models, health and the plain-text welcome page. */
 public final class PoolPages {
     private final GatewayPool pool;
     private final ModelResolver finder;
@@ -145,7 +144,7 @@ public final class PoolPages {
      */
     public HttpResponse ready() {
         boolean ready = pool.isReady();
-        PoolStatus status = pool.status();
+        PoolHealth health = pool.health();
         ObjectNode json = Json.object();
         json.put("status", ready ? "ready" : "not ready");
         ArrayNode reasons = json.putArray("reasons");
@@ -155,10 +154,10 @@ public final class PoolPages {
                             + " check that a majority of them runs.");
         }
         pool.transport().tls().ifPresent(tls -> json.put("pool", poolId(tls)));
-        json.put("coordinator", status.getCoordinatorId());
-        json.put("leader", status.getLeaderId().isEmpty() ? null : status.getLeaderId());
-        json.put("generation", status.getGeneration());
-        json.put("workers_present", PoolMetrics.presentWorkers(status));
+        json.put("coordinator", health.coordinatorId());
+        json.put("leader", health.leaderId().isEmpty() ? null : health.leaderId());
+        json.put("generation", health.generation());
+        json.put("workers_present", health.presentWorkers());
         json.put("models_ready", PoolMetrics.readyModels(pool.models()));
         json.put("models_published", pool.models().size());
         return Json.response(ready ? 200 : 503, json);
@@ -167,14 +166,6 @@ public final class PoolPages {
     /** Tells pools apart: the SHA-256 of the CA's public key. */
     private static String poolId(NodeTls tls) {
         return Sha256.hexOf(tls.credentials().authority().getPublicKey().getEncoded());
-    }
-
-    /** {@code GET /status}: placement, missing layers, latencies and repairs. */
-    public HttpResponse status(ServiceRequestContext context) {
-        PoolStatus status = pool.status();
-        boolean showNames = visibilityRules.visibility(context) == PageVisibility.NAMES;
-        return Json.response(
-                200, StatusFields.of(showNames ? status : visibilityRules.names().redact(status)));
     }
 
     /** {@code GET /}. */

@@ -6,6 +6,7 @@ import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RecordStatus;
+import coop.sahkar.proto.v1.RelayUsage;
 import coop.sahkar.proto.v1.RepairsStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import io.prometheus.metrics.model.snapshots.CounterSnapshot;
@@ -15,6 +16,7 @@ import io.prometheus.metrics.model.snapshots.GaugeSnapshot.GaugeDataPointSnapsho
 import io.prometheus.metrics.model.snapshots.Labels;
 import io.prometheus.metrics.model.snapshots.MetricSnapshots;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Predicate;
 
 /**
@@ -32,6 +34,7 @@ public final class PoolMetrics {
         collector.addCoordinator(pool, status);
         collector.addRecord(status.getRecord());
         collector.addWorkers(status);
+        collector.addRelay(status.getRelay());
         collector.addModels(pool.models());
         collector.addRepairs(status.getRepairs());
         return collector.metrics.build();
@@ -87,6 +90,31 @@ public final class PoolMetrics {
                 "sahkar_record_segments_missing",
                 "Sealed segments of the public record that this coordinator lacks",
                 record.getMissingSegments());
+    }
+
+    private void addRelay(RelayUsage usage) {
+        gauge(
+                "sahkar_relay_budget_bytes",
+                "The relay's monthly budget; 0 for none",
+                usage.getBudgetBytes());
+        GaugeSnapshot.Builder relayed =
+                GaugeSnapshot.builder()
+                        .name("sahkar_relay_month_bytes")
+                        .help("Bytes relayed in this calendar month, by kind");
+        Map.of(
+                        "tokens",
+                        usage.getTokenBytes(),
+                        "requests",
+                        usage.getRequestBytes(),
+                        "downloads",
+                        usage.getDownloadBytes())
+                .forEach((kind, bytes) ->
+                        relayed.dataPoint(
+                                GaugeDataPointSnapshot.builder()
+                                        .labels(Labels.of("kind", kind))
+                                        .value((double) bytes)
+                                        .build()));
+        metrics.metricSnapshot(relayed.build());
     }
 
     private void addWorkers(PoolStatus status) {

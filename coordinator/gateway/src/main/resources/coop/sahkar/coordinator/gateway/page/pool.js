@@ -169,7 +169,7 @@ export function describeReducedContext(model) {
 /**
  * @typedef {object} Move
  * @property {"service" | "context" | "speed" | "layout" | "spares" | "unload"} goal
- * @property {"downloading" | "loading" | "responses" | "cached_chats" | "absent_worker" | "other_model"} state
+ * @property {"downloading" | "loading" | "responses" | "cached_chats" | "absent_worker" | "other_model" | "refused"} state
  * @property {number} max_wait_seconds 0 while a download or a load makes progress
  */
 

@@ -307,6 +307,10 @@ export const TEXTS = {
     "लंबी चैट के पाँच मिनट रुकने का इंतज़ार है",
   ],
   move_absent_worker: ["waiting for an absent machine to return", "अनुपस्थित मशीन के लौटने का इंतज़ार है"],
+  move_refused: [
+    "the next placement is refused as unsafe",
+    "अगला बँटवारा असुरक्षित मानकर रोक दिया गया है",
+  ],
   move_other_model: [
     "waiting for memory that another model uses",
     "दूसरे मॉडल की मेमोरी खाली होने का इंतज़ार है",
@@ -1442,6 +1446,30 @@ export const TEXTS = {
     "{coordinator} पर सार्वजनिक रिकॉर्ड {record_bytes} का है; 256 MiB पर वह रद्दीकरण और वोट लेना बंद कर देता है।",
   ],
   remedy_record_nearly_full: ["", "हर समन्वयक को अपग्रेड करें; इससे सीमा हट जाती है"],
+  finding_relay_refuses_downloads: [
+    "",
+    "समन्वयक {coordinator} अभी डाउनलोड रिले नहीं करता, ताकि उसके मासिक {budget_bytes} का बचा हिस्सा टोकनों के लिए रहे।",
+  ],
+  remedy_relay_refuses_downloads: [
+    "",
+    "उसे बड़े --relay-budget के साथ फिर शुरू करें, या दाताओं से पोर्ट खोलने को कहें",
+  ],
+  finding_relay_budget_spent: [
+    "",
+    "समन्वयक {coordinator} अपने मासिक {budget_bytes} रिले कर चुका है, इसलिए सीधे लिंक के बिना अनुरोध विफल होते हैं।",
+  ],
+  remedy_relay_budget_spent: [
+    "",
+    "उसे बड़े --relay-budget के साथ फिर शुरू करें, या दाताओं से पोर्ट खोलने को कहें",
+  ],
+  finding_placement_refused: [
+    "",
+    "समन्वयक {coordinator} ने अपना अगला बँटवारा असुरक्षित मानकर रोक दिया है, इसलिए किसी मॉडल की परतें नहीं बदलतीं।",
+  ],
+  remedy_placement_refused: [
+    "",
+    "नई योजना के लिए किसी वर्कर को फिर शुरू करें, और logs/coordinator.log के साथ इस बग की सूचना दें",
+  ],
   finding_backup_old: ["", "सबसे नया बैकअप {day} का है।"],
   remedy_backup_old: ["", "sahkar coordinator backup FILE; हर दिन एक के लिए --backup देखें"],
   finding_backup_restored: [

@@ -21,6 +21,7 @@ import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RelayUsage;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
 import coop.sahkar.proto.v1.ShardReport;
@@ -64,13 +65,27 @@ public final class StatusReport {
         text.append('\n').append(workers(status));
         text.append('\n').append(models(status));
         text.append(prefixCache(status)).append(links(status)).append(repairs(status));
-        text.append(audits(status));
+        text.append(relay(status.getRelay())).append(audits(status));
         return text.toString();
     }
 
     /** Formats the worker table and the audit results. */
     static String workersAndAudits(PoolStatus status) {
         return workers(status) + audits(status);
+    }
+
+    private static String relay(RelayUsage usage) {
+        if (usage.getTokenBytes() + usage.getRequestBytes() + usage.getDownloadBytes() == 0) {
+            return "";
+        }
+        return "\nrelayed by this coordinator this month: %s of tokens, %s of requests, %s of downloads; budget: %s\n"
+                .formatted(
+                        ByteSizes.format(usage.getTokenBytes()),
+                        ByteSizes.format(usage.getRequestBytes()),
+                        ByteSizes.format(usage.getDownloadBytes()),
+                        usage.getBudgetBytes() == 0
+                                ? "none"
+                                : ByteSizes.format(usage.getBudgetBytes()));
     }
 
     private static String audits(PoolStatus status) {
@@ -264,7 +279,8 @@ public final class StatusReport {
                 hello.getEndpoint(),
                 ByteSizes.format(PoolCapacity.lentBytes(worker)),
                 hello.getThreads(),
-                worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker),
+                (worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker))
+                        + (worker.getUnsteady() ? ", unsteady" : ""),
                 reachability(worker),
                 row.model(),
                 row.layers(),

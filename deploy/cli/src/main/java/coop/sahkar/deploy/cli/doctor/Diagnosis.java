@@ -9,6 +9,7 @@ import coop.sahkar.deploy.cli.model.LayerCoverage;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.model.capacity.ModelStates;
+import coop.sahkar.model.capacity.Moves;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Capability;
@@ -19,6 +20,7 @@ import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.RecordStatus;
+import coop.sahkar.proto.v1.RelayUsage;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.time.Duration;
 import java.time.Instant;
@@ -77,6 +79,8 @@ public final class Diagnosis {
         snapshot.coordinators().forEach(diagnosis::checkCoordinatorVersion);
         snapshot.pool().ifPresent(diagnosis::checkWorkerVersions);
         snapshot.coordinators().forEach(diagnosis::checkRecord);
+        snapshot.coordinators().forEach(diagnosis::checkRelay);
+        snapshot.coordinators().forEach(diagnosis::checkPlacement);
         diagnosis.checkBackups();
         snapshot.pool().ifPresent(diagnosis::checkRestore);
         snapshot.unpublishedCopies().forEach(diagnosis::reportUnpublishedCopy);
@@ -506,6 +510,30 @@ public final class Diagnosis {
                     Urgency.NOW,
                     FindingType.RECORD_NEARLY_FULL,
                     Map.of("coordinator", coordinator, "record_bytes", record.getBytes()));
+        }
+    }
+
+    private void checkRelay(PoolStatus pool) {
+        RelayUsage usage = pool.getRelay();
+        if (usage.getRefusesDownloads()) {
+            boolean spent = usage.getRefusesTokens();
+            add(
+                    spent ? Urgency.NOW : Urgency.SOON,
+                    spent ? FindingType.RELAY_BUDGET_SPENT : FindingType.RELAY_REFUSES_DOWNLOADS,
+                    Map.of(
+                            "coordinator",
+                            pool.getCoordinatorId(),
+                            "budget_bytes",
+                            usage.getBudgetBytes()));
+        }
+    }
+
+    private void checkPlacement(PoolStatus pool) {
+        if (pool.getModelsList().stream().anyMatch(Moves::isRefused)) {
+            add(
+                    Urgency.NOW,
+                    FindingType.PLACEMENT_REFUSED,
+                    Map.of("coordinator", pool.getCoordinatorId()));
         }
     }
 

@@ -111,6 +111,18 @@ public enum FindingType {
     RECORD_NEARLY_FULL(
             "The public record at {coordinator} has {record_bytes}; at 256 MiB it refuses revocations and votes",
             "upgrade every coordinator, which lifts the limit"),
+    RELAY_REFUSES_DOWNLOADS(
+            Scope.POOL,
+            "Coordinator {coordinator} relays no downloads for now, to keep the rest of its monthly {budget_bytes} for tokens",
+            "restart it with a larger --relay-budget, or ask donors to open a port"),
+    RELAY_BUDGET_SPENT(
+            Scope.POOL,
+            "Coordinator {coordinator} has relayed its monthly {budget_bytes}, so routes without direct links fail",
+            RELAY_REFUSES_DOWNLOADS.remedy),
+    PLACEMENT_REFUSED(
+            Scope.POOL,
+            "Coordinator {coordinator} refuses its own next placement as unsafe, so no model's layers move",
+            "restart a worker, which causes a new plan, and report this bug with logs/coordinator.log"),
     BACKUP_OLD("The newest backup is from {day}", Advice.BACK_UP.text()),
     BACKUP_MISSING("There is no backup", BACKUP_OLD.remedy),
     BACKUP_RESTORED(

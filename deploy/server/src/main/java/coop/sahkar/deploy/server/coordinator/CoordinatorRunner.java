@@ -181,6 +181,15 @@ public final class CoordinatorRunner {
     private long modelDiskBytes;
 
     @Option(
+            names = "--relay-budget",
+            paramLabel = "SIZE",
+            defaultValue = "10T",
+            converter = DiskSizeConverter.class,
+            description =
+                    "Traffic that this coordinator relays for workers per calendar month; tokens go before downloads. 0 sets no limit. Default: ${DEFAULT-VALUE}.")
+    private long relayBudgetBytes;
+
+    @Option(
             names = "--webhook",
             paramLabel = "URL",
             converter = WebhookConverter.class,
@@ -464,6 +473,7 @@ public final class CoordinatorRunner {
                     "testing the connections to the other coordinators, and copying their log ...");
         }
         Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
+        coordinator.setRelayBudget(relayBudgetBytes);
         coordinator.setRestartCommand(at -> SuggestedCommands.startWithRoutableRaft(data, at));
         if (options.joinAddress() != null
                 && !coordinator.pool().state().cluster().coordinators().containsKey(options.id())) {

@@ -11,7 +11,7 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-class SavedWaitsTest {
+class SavedNumbersTest {
 
     private static final SortedMap<String, Long> STARTS =
             new TreeMap<>(Map.of("ABSENCE/qwen:8b@1f", 1_700_000_000_000L));
@@ -19,21 +19,21 @@ class SavedWaitsTest {
     @Test
     void theTimesOutlastARestart(@TempDir Path folder) {
         Path file = folder.resolve("waits");
-        assertThat(new SavedWaits(file).read()).isEmpty();
+        assertThat(new SavedNumbers(file).read()).isEmpty();
 
-        new SavedWaits(file).write(STARTS);
+        new SavedNumbers(file).write(STARTS);
 
-        assertThat(new SavedWaits(file).read()).isEqualTo(STARTS);
+        assertThat(new SavedNumbers(file).read()).isEqualTo(STARTS);
     }
 
     @Test
     void aDamagedFileIsReplaced(@TempDir Path folder) throws IOException {
         Path file = Files.writeString(folder.resolve("waits"), "WORKER/a=soon");
-        SavedWaits waits = new SavedWaits(file);
+        SavedNumbers waits = new SavedNumbers(file);
         assertThat(waits.read()).isEmpty();
 
         waits.write(STARTS);
 
-        assertThat(new SavedWaits(file).read()).isEqualTo(STARTS);
+        assertThat(new SavedNumbers(file).read()).isEqualTo(STARTS);
     }
 }
