@@ -2,9 +2,9 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.control.GatewayAddresses;
-import coop.sahkar.coordinator.control.ModelSources;
-import coop.sahkar.coordinator.control.PublisherService;
-import coop.sahkar.coordinator.control.RelayService;
+import coop.sahkar.coordinator.control.tunnel.ModelSources;
+import coop.sahkar.coordinator.control.tunnel.PublisherService;
+import coop.sahkar.coordinator.control.tunnel.RelayService;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;

@@ -53,7 +53,7 @@ public final class CoordinatorFeatures {
                 .toList();
     }
 
-    static List<CoordinatorStatus> statuses(Cluster cluster) {
+    public static List<CoordinatorStatus> statuses(Cluster cluster) {
         return cluster.coordinators().values().stream().map(CoordinatorFeatures::status).toList();
     }
 

@@ -19,7 +19,7 @@ import java.util.function.Predicate;
  * @param scope where it can be used
  * @param needsProbe whether the node must first be seen to respond there
  */
-record DirectEndpoint(String endpoint, AddressScope scope, boolean needsProbe) {
+public record DirectEndpoint(String endpoint, AddressScope scope, boolean needsProbe) {
     /** Limits the probes for one host name. */
     static final int MAX_CANDIDATES = 4;
 
@@ -85,7 +85,7 @@ record DirectEndpoint(String endpoint, AddressScope scope, boolean needsProbe) {
     }
 
     /** Like the pure variant, with a DNS lookup, which may block. */
-    static List<DirectEndpoint> resolve(
+    public static List<DirectEndpoint> resolve(
             String advertised, PeerOrigin origin, AddressScope needed, boolean assumeReachable) {
         return candidates(
                 advertised,

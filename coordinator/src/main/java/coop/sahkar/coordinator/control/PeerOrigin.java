@@ -16,14 +16,14 @@ import java.util.List;
  * @param scope the node's location relative to this coordinator
  * @param proxied whether the address is a proxy's, which nodes in different homes may share
  */
-record PeerOrigin(InetAddress address, AddressScope scope, boolean proxied) {
-    static final PeerOrigin LOCAL =
+public record PeerOrigin(InetAddress address, AddressScope scope, boolean proxied) {
+    public static final PeerOrigin LOCAL =
             new PeerOrigin(InetAddress.getLoopbackAddress(), AddressScope.MACHINE, false);
 
     private static final InetAddress USUAL_LOOPBACK = InetAddress.ofLiteral("127.0.0.1");
 
     /** Returns the origin of the gRPC call that this thread is handling. May block for DNS. */
-    static PeerOrigin ofCurrentCall() {
+    public static PeerOrigin ofCurrentCall() {
         ServiceRequestContext context = ServiceRequestContext.currentOrNull();
         if (context == null) {
             return LOCAL;
@@ -91,7 +91,7 @@ record PeerOrigin(InetAddress address, AddressScope scope, boolean proxied) {
     }
 
     /** True if both nodes are on one machine or behind one router, as far as addresses tell. */
-    boolean sharesAddressWith(PeerOrigin other) {
+    public boolean sharesAddressWith(PeerOrigin other) {
         return !proxied && !other.proxied && address.equals(other.address);
     }
 }

@@ -23,7 +23,7 @@ import coop.sahkar.coordinator.RecordFixtures;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.control.PoolStatusView;
+import coop.sahkar.coordinator.control.status.PoolStatusView;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;

@@ -12,7 +12,7 @@ import coop.sahkar.coordinator.FakeWorker;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.GatewayPool;
-import coop.sahkar.coordinator.control.CoordinatorPeers;
+import coop.sahkar.coordinator.control.status.CoordinatorPeers;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;

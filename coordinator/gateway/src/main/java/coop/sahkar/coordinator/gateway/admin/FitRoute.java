@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.gateway.admin;
 
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.GatewayPool;
-import coop.sahkar.coordinator.control.ModelFits;
+import coop.sahkar.coordinator.control.models.ModelFits;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;

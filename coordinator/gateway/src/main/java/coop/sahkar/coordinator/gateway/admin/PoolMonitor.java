@@ -8,7 +8,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
-import coop.sahkar.coordinator.control.CoordinatorPeers;
+import coop.sahkar.coordinator.control.status.CoordinatorPeers;
 import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;

@@ -5,7 +5,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.LargePacketProbe;
 import coop.sahkar.coordinator.GatewayPool;
-import coop.sahkar.coordinator.control.PoolHealth;
+import coop.sahkar.coordinator.control.status.PoolHealth;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Sunset;

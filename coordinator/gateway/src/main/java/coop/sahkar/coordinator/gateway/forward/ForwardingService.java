@@ -14,7 +14,7 @@ import com.linecorp.armeria.server.ServiceConfig;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import com.linecorp.armeria.server.ServiceRequestContextWrapper;
 import com.linecorp.armeria.server.grpc.GrpcService;
-import coop.sahkar.coordinator.control.CoordinatorPeers;
+import coop.sahkar.coordinator.control.status.CoordinatorPeers;
 import coop.sahkar.coordinator.gateway.access.AccessTable;
 import coop.sahkar.coordinator.gateway.access.Location;
 import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
-import coop.sahkar.coordinator.control.FirstAssignment;
+import coop.sahkar.coordinator.control.workers.FirstAssignment;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.server.coordinator;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.control.ModelFits;
+import coop.sahkar.coordinator.control.models.ModelFits;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.cli.connect.CoordinatorStatuses;

@@ -5,7 +5,7 @@ import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.BackupRestorer;
-import coop.sahkar.coordinator.control.PoolStatusView;
+import coop.sahkar.coordinator.control.status.PoolStatusView;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.deploy.cli.doctor.RestoreWarning;

@@ -1,0 +1,73 @@
+package coop.sahkar.coordinator.control.status;
+
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.model.capacity.ModelCard;
+import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.DefaultParameter;
+import coop.sahkar.proto.ModelDefaults;
+import coop.sahkar.proto.v1.ModelDefaultsStatus;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** Combines a model's file with its operators' settings into its request defaults. Pure. */
+final class DefaultsView {
+    private static final Set<DefaultParameter> RECOMMENDED =
+            Set.of(
+                    DefaultParameter.TEMPERATURE,
+                    DefaultParameter.TOP_K,
+                    DefaultParameter.TOP_P,
+                    DefaultParameter.MIN_P);
+
+    private DefaultsView() {}
+
+    static ModelDefaultsStatus of(
+            ModelRecord model,
+            ModelCard card,
+            Placement placement,
+            Collection<WorkerPresence> workers) {
+        Map<String, String> settings = ModelDefaults.pairs(model.defaults());
+        boolean usesFile = "on".equals(settings.get(ModelDefaults.FILE));
+        ModelDefaults values =
+                ModelDefaults.of(settings).orElse(usesFile ? card.sampling() : ModelDefaults.NONE);
+        return ModelDefaultsStatus.newBuilder()
+                .putAllValues(values.byName())
+                .putAllFileValues(card.sampling().byName())
+                .putAllSettings(settings)
+                .addAllUnapplied(card.unapplied())
+                .setOlderWorkers(
+                        !values.isEmpty() && hasOlderWorkers(model.id(), placement, workers))
+                .build();
+    }
+
+    /** A model that is not loaded may get any worker. */
+    private static boolean hasOlderWorkers(
+            String modelId, Placement placement, Collection<WorkerPresence> workers) {
+        List<WorkerPresence> reporting =
+                workers.stream().filter(WorkerPresence::isReporting).toList();
+        List<WorkerPresence> assigned =
+                reporting.stream()
+                        .filter(worker ->
+                                placement.of(worker.workerId()).stream()
+                                        .anyMatch(shard -> shard.modelId().equals(modelId)))
+                        .toList();
+        return (assigned.isEmpty() ? reporting : assigned)
+                .stream().anyMatch(worker -> !worker.traits().has(Capability.EXTENDED_SAMPLING));
+    }
+
+    /** The values for {@code ModelStatus.sampling}. */
+    static Map<String, Double> recommended(ModelRecord model, ModelCard card) {
+        Map<String, Double> numbers = new HashMap<>();
+        if (!"off".equals(ModelDefaults.pairs(model.defaults()).get(ModelDefaults.FILE))) {
+            card.sampling()
+                    .filter(RECOMMENDED::contains)
+                    .byName()
+                    .forEach((name, value) -> numbers.put(name, Double.parseDouble(value)));
+        }
+        return numbers;
+    }
+}

@@ -1,0 +1,5 @@
+/** The workers' control streams. */
+@NullMarked
+package coop.sahkar.coordinator.control.workers;
+
+import org.jspecify.annotations.NullMarked;
