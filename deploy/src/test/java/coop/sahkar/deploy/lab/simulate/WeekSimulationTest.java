@@ -8,6 +8,7 @@ import coop.sahkar.testing.SystemStage;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Objects;
 import org.junit.jupiter.api.Test;
 
 /** Models share five donors who come and go. The campaign runs whole weeks. */
@@ -59,6 +60,15 @@ class WeekSimulationTest {
         assertThat(String.join("\n", trace)).contains("loses power", "shuts down", "pauses");
         assertThat(report.dailyBytes().getFirst()).isGreaterThanOrEqualTo(63_000_000_000L);
         assertThat(WeekSimulation.run(WeekScenario.realSize(1), 30, _ -> {})).isEqualTo(report);
+    }
+
+    @Test
+    @SystemStage
+    void aPublicPoolAnswersThroughItsChurn() {
+        WeekReport report = WeekSimulation.run(PublicWeek.of(1, 40), 2, _ -> {});
+        assertThat(report.waitSeconds()).as(report.text()).hasSizeGreaterThan(50);
+        assertThat(report.failed()).as(report.text()).isZero();
+        assertThat(Objects.requireNonNull(report.churn()).meanConnections()).isGreaterThan(30);
     }
 
     @Test

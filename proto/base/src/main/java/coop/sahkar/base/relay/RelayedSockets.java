@@ -71,7 +71,7 @@ public final class RelayedSockets implements AutoCloseable {
         }
     }
 
-    static void closeQuietly(Socket socket) {
+    public static void closeQuietly(Socket socket) {
         try {
             socket.close();
         } catch (IOException e) {

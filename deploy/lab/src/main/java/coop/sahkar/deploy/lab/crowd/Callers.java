@@ -1,5 +1,8 @@
 package coop.sahkar.deploy.lab.crowd;
 
+import com.google.common.base.Ascii;
+import com.google.common.collect.ConcurrentHashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.proto.tls.PeerRule;
@@ -14,8 +17,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManager;
@@ -32,9 +36,11 @@ final class Callers implements AutoCloseable {
 
     private final List<String> coordinators;
     private final List<HttpClient> clients;
+    private final ExecutorService executor =
+            Executors.newSingleThreadExecutor(
+                    Thread.ofPlatform().daemon().name("callers").factory());
     private final List<String> keys = new ArrayList<>();
-    private final AtomicInteger failures = new AtomicInteger();
-    private volatile String lastFailure = "";
+    private final Multiset<String> failures = ConcurrentHashMultiset.create();
     private int sent;
 
     Callers(List<String> coordinators, Transport transport) throws GeneralSecurityException {
@@ -49,7 +55,7 @@ final class Callers implements AutoCloseable {
                                 HttpClient.newBuilder()
                                         .sslContext(tls)
                                         .proxy(HttpClient.Builder.NO_PROXY)
-                                        .executor(Runnable::run)
+                                        .executor(executor)
                                         .build())
                         .limit(CLIENTS)
                         .toList();
@@ -128,21 +134,19 @@ final class Callers implements AutoCloseable {
                 });
     }
 
+    /** Counts a failure by its last line, without the numbers and ids that differ each time. */
     private void fail(String text) {
-        failures.incrementAndGet();
-        lastFailure = text.substring(Math.max(0, text.length() - MAX_ERROR_CHARS)).strip();
+        String line = text.strip().lines().reduce("", (_, last) -> last);
+        failures.add(Ascii.truncate(line.replaceAll("\\w*\\d\\w*", "N"), MAX_ERROR_CHARS, "..."));
     }
 
-    int failures() {
-        return failures.get();
-    }
-
-    String lastFailure() {
-        return lastFailure;
+    Multiset<String> failures() {
+        return failures;
     }
 
     @Override
     public void close() {
         clients.forEach(HttpClient::shutdownNow);
+        executor.shutdown();
     }
 }

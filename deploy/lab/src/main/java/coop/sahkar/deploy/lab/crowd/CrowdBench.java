@@ -42,6 +42,7 @@ public final class CrowdBench {
     private static final int FIRST_DONORS = 30;
     private static final int REBOOTS = 10;
     private static final int REBOOT_SECONDS = 4;
+    private static final int RAMP_STEPS = 5;
     private static final int STREAM_SECONDS = 10;
     private static final int MIN_MEMBERS = 100;
 
@@ -192,10 +193,12 @@ public final class CrowdBench {
         measureRestart();
         measureLoad();
         measureRequests();
-        figures.put(FAILURES, callers.failures());
-        if (callers.failures() > 0) {
-            progress.accept("the last failure: " + callers.lastFailure());
-        }
+        figures.put(FAILURES, callers.failures().size());
+        callers.failures()
+                .entrySet()
+                .forEach(error ->
+                        progress.accept(
+                                error.getCount() + " requests failed with " + error.getElement()));
         return figures;
     }
 
@@ -267,11 +270,16 @@ public final class CrowdBench {
                         callers.chat(
                                 next.next().name(),
                                 STREAM_SECONDS * ImitatedHead.TOKENS_PER_SECOND);
-        // The coordinators compile their code and connect to the heads, and then the streams add
-        // up.
-        List<CompletableFuture<?>> calls =
-                send(Math.ceilDiv(plan.requestsPerSecond(), 3), plan.seconds(), chat);
-        calls.addAll(send(plan.requestsPerSecond(), 2 * plan.seconds(), chat));
+        // The rate rises while the restarted coordinator compiles its code and connects to the
+        // heads.
+        List<CompletableFuture<?>> calls = new ArrayList<>();
+        for (int step = 1; step <= RAMP_STEPS; step++) {
+            calls.addAll(
+                    send(
+                            Math.ceilDiv(step * plan.requestsPerSecond(), RAMP_STEPS),
+                            plan.seconds(),
+                            chat));
+        }
         double before = group.cpuSeconds();
         long start = time.monotonicMillis();
         calls.addAll(send(plan.requestsPerSecond(), plan.seconds(), chat));
