@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.relay;
 
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.v1.RelayUsage;
 import java.time.Instant;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
@@ -58,8 +57,7 @@ public final class RelayBudget {
     }
 
     /** Returns why no more bytes of this kind are relayed now; empty if they are. */
-    synchronized Optional<Problem> refusal(Kind kind) {
-        followMonth();
+    public synchronized Optional<Problem> refusal(Kind kind) {
         long serving = used(Kind.TOKENS) + used(Kind.REQUESTS);
         double elapsed =
                 (double) (unixMillis.getAsLong() - startMillis) / (endMillis - startMillis);
@@ -80,16 +78,8 @@ public final class RelayBudget {
                                 .formatted(kind.name().toLowerCase(Locale.ROOT))));
     }
 
-    public synchronized RelayUsage usage() {
-        followMonth();
-        return RelayUsage.newBuilder()
-                .setTokenBytes(used(Kind.TOKENS))
-                .setRequestBytes(used(Kind.REQUESTS))
-                .setDownloadBytes(used(Kind.DOWNLOADS))
-                .setBudgetBytes(monthlyBytes)
-                .setRefusesDownloads(refusal(Kind.DOWNLOADS).isPresent())
-                .setRefusesTokens(refusal(Kind.TOKENS).isPresent())
-                .build();
+    public synchronized long monthlyBytes() {
+        return monthlyBytes;
     }
 
     /** Returns the counts for {@link #restore}. */
@@ -112,7 +102,8 @@ public final class RelayBudget {
         }
     }
 
-    private long used(Kind kind) {
+    public synchronized long used(Kind kind) {
+        followMonth();
         return bytes.getOrDefault(kind, 0L);
     }
 

@@ -40,11 +40,11 @@ class RelayBudgetTest {
         Map<String, Long> saved = budget.export();
         RelayBudget restarted = start();
         restarted.restore(saved);
-        assertThat(restarted.usage()).isEqualTo(budget.usage());
+        assertThat(restarted.used(Kind.TOKENS)).isEqualTo(1_000);
 
         now = Instant.parse("2030-05-01T00:00:00Z");
         restarted.restore(saved);
-        assertThat(restarted.usage().getTokenBytes()).isZero();
+        assertThat(restarted.used(Kind.TOKENS)).isZero();
         assertThat(refused()).isEmpty();
     }
 

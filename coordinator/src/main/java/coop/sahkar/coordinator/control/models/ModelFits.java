@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.control.models;
 
+import static coop.sahkar.coordinator.placement.ShortfallMessages.unknownArchitecture;
+
 import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
@@ -7,7 +9,6 @@ import coop.sahkar.coordinator.placement.Forecast;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.placement.PlanWorker;
-import coop.sahkar.coordinator.placement.ShortfallMessages;
 import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Footprints;
@@ -271,8 +272,7 @@ public final class ModelFits implements AutoCloseable {
                         ? forecast.missingBytes()
                         : Math.min(forecast.missingBytes(), required - capacity.lentBytes());
         Optional<String> unknown =
-                ShortfallMessages.unknownArchitecture(
-                        model.architecture(), current.get().workers());
+                unknownArchitecture(model.architecture(), current.get().workers());
         ModelFit.Builder fit =
                 model.describe(wanted)
                         .setUntested(UntestedArchitectures.contains(model.architecture()))

@@ -20,6 +20,7 @@ import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacedMemory;
 import coop.sahkar.coordinator.placement.Target;
 import coop.sahkar.coordinator.placement.Target.ShortContext;
+import coop.sahkar.coordinator.relay.RelayBudget;
 import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
@@ -52,6 +53,7 @@ import coop.sahkar.proto.v1.PeerDescription;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.RecordStatus;
+import coop.sahkar.proto.v1.RelayUsage;
 import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
@@ -200,7 +202,7 @@ public final class PoolStatusView {
                         .setAudits(leadersAudits())
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
-        status.setRecord(recordStatus(state)).setRelay(relay.budget().usage());
+        status.setRecord(recordStatus(state)).setRelay(relayUsage(relay.budget()));
         status.addAllCoordinators(CoordinatorFeatures.statuses(state.cluster()));
         String host = homeWorker;
         if (host != null) {
@@ -257,6 +259,16 @@ public final class PoolStatusView {
                                 .thenComparingLong(model -> model.usage().usedAtMillis()))
                 .map(model -> model.manifest().name())
                 .orElse("");
+    }
+
+    private static RelayUsage.Builder relayUsage(RelayBudget budget) {
+        return RelayUsage.newBuilder()
+                .setTokenBytes(budget.used(RelayBudget.Kind.TOKENS))
+                .setRequestBytes(budget.used(RelayBudget.Kind.REQUESTS))
+                .setDownloadBytes(budget.used(RelayBudget.Kind.DOWNLOADS))
+                .setBudgetBytes(budget.monthlyBytes())
+                .setRefusesDownloads(budget.refusal(RelayBudget.Kind.DOWNLOADS).isPresent())
+                .setRefusesTokens(budget.refusal(RelayBudget.Kind.TOKENS).isPresent());
     }
 
     private RecordStatus recordStatus(PoolState state) {

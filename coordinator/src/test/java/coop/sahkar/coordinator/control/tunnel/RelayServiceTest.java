@@ -431,7 +431,7 @@ class RelayServiceTest {
         RelayPeer caller = dial(dialRequest("a", "b"));
         answer("b", stream.next(), true);
         caller.sendText("hello");
-        await().until(() -> relay.budget().usage().getTokenBytes() == 5);
+        await().until(() -> relay.budget().used(RelayBudget.Kind.TOKENS) == 5);
 
         assertEnds(dial(dialRequest("a", "b")), "--relay-budget");
         time.advance(Duration.ofSeconds(10));
