@@ -123,6 +123,7 @@ class PlacementHistoryTest {
             Map<String, Move> moves = pool.controller.moves();
             moves.forEach((id, move) -> {
                 switch (move.state()) {
+                    case REFUSED -> throw new AssertionError("a step was refused");
                     case DOWNLOADING, LOADING -> assertThat(move.deadlineMillis()).isZero();
                     case ABSENT_WORKER ->
                             assertThat(move.deadlineMillis() - pool.now)
