@@ -41,7 +41,11 @@ final class ReplicaPlanner {
     /** Under constant churn, a longer spare chain would rarely be complete. */
     private static final int MAX_DETOUR_STAGES = 2;
 
+    /** Under constant churn, free memory holds up to this many replicas of each span. */
     private static final int CHURN_REPLICAS = 4;
+
+    /** New split points cost all those downloads, so moves get this long to end a shortage. */
+    private static final int NEW_SPLIT_MINUTES = 64;
 
     /** The rounds in which a model may get a spare chain with new split points. */
     private static final int MAX_ROUNDS = 4;
@@ -93,8 +97,8 @@ final class ReplicaPlanner {
                     worker.isSteady() || awaitsItsChain(worker) ? null : wholeModelFor(worker));
             assignIdleWorkers(worker ->
                     awaitsItsChain(worker)
-                            ? shortageFor(worker)
-                            : bottleneckFor(worker, Double.MAX_VALUE));
+                            ? shortageFor(worker, SHORT_CAPACITY)
+                            : firstFitting(worker, capacities.lowestFirst(), false));
         } while (++round < MAX_ROUNDS && addChains(this::addChainForDemand));
         if (constantChurn) {
             addReserves();
@@ -121,6 +125,8 @@ final class ReplicaPlanner {
     private boolean addChainForDemand(ModelAllocation model) {
         boolean isShort =
                 model.spec().demand() > 1
+                        && (!constantChurn
+                                || model.spec().workload().saturatedMinutes() >= NEW_SPLIT_MINUTES)
                         && capacities.lowestFirst().stream()
                                 .takeWhile(entry -> entry.capacity() < 1)
                                 .anyMatch(entry -> capacities.model(entry) == model);
@@ -138,13 +144,6 @@ final class ReplicaPlanner {
     private boolean awaitsItsChain(WorkerAllocation worker) {
         return constantChurn
                 && models.stream().anyMatch(model -> !worker.storedSpans(model.id()).isEmpty());
-    }
-
-    private SpanCapacities.@Nullable Entry shortageFor(WorkerAllocation worker) {
-        SpanCapacities.Entry entry = bottleneckFor(worker, SHORT_CAPACITY);
-        return entry != null && outlastsDownload(capacities.model(entry), entry.span(), worker)
-                ? entry
-                : null;
     }
 
     /**
@@ -279,14 +278,19 @@ final class ReplicaPlanner {
                 false);
     }
 
-    private SpanCapacities.@Nullable Entry bottleneckFor(
+    /**
+     * Returns the lowest-capacity span that the worker can take, and whose shortage repays that.
+     */
+    private SpanCapacities.@Nullable Entry shortageFor(
             WorkerAllocation worker, double maxCapacity) {
         for (SpanCapacities.Entry entry : capacities.lowestFirst()) {
             if (entry.capacity() >= maxCapacity) {
                 return null;
             }
             ModelAllocation model = capacities.model(entry);
-            if (model.canAssign(worker, entry.span(), model.kvCells())) {
+            if (outlastsDownload(model, entry.span(), worker)
+                    && entry.capacity() <= MIN_CAPACITY_RATIO * capacities.lowest(model)
+                    && model.canAssign(worker, entry.span(), model.kvCells())) {
                 return entry;
             }
         }
@@ -349,12 +353,11 @@ final class ReplicaPlanner {
                         .flatMap(donor -> movableReplicas(donor).stream())
                         .filter(shard -> kind.test(shard.worker()))
                         .sorted(
-                                Comparator.comparing((PlannedShard shard) ->
+                                Comparator.comparingLong((PlannedShard shard) ->
                                                 shard.worker()
-                                                                .missingBytes(
-                                                                        capacities.model(wanted),
-                                                                        wanted.span())
-                                                        > 0)
+                                                        .missingBytes(
+                                                                capacities.model(wanted),
+                                                                wanted.span()))
                                         .thenComparing(shard -> !shard.worker().isSteady()))
                         .toList();
         for (PlannedShard shard : spares) {
@@ -403,6 +406,9 @@ final class ReplicaPlanner {
 
     /** Moves only workers with a single shard, whose whole capacity then goes to the new span. */
     private void rebalance() {
+        if (models.stream().noneMatch(this::mayBeShort)) {
+            return;
+        }
         int moves = Math.max(1, workers.size() / WORKERS_PER_MOVE);
         for (int move = 0; move < moves; move++) {
             if (!moveOne()) {
@@ -421,8 +427,11 @@ final class ReplicaPlanner {
                     || minCapacity * MIN_CAPACITY_RATIO > donor.capacity()) {
                 return false;
             }
+            // Under constant churn, a span with two replicas would soon need a download itself.
             boolean keepReplicas =
-                    minCapacity >= 1 && capacities.model(donor).replicaCount(donor.span()) < 3;
+                    constantChurn
+                            ? replicas(donor) < CHURN_REPLICAS
+                            : minCapacity >= 1 && replicas(donor) < 3;
             for (PlannedShard shard :
                     keepReplicas ? List.<PlannedShard>of() : movableReplicas(donor)) {
                 if (shard.model().replicaCount(shard.span()) > 1 && tryMove(donor, shard)) {
@@ -433,12 +442,17 @@ final class ReplicaPlanner {
         return false;
     }
 
-    /** True if a model's demand has lasted as long as the worker needs to download the span. */
-    private static boolean outlastsDownload(
-            ModelAllocation model, Span span, WorkerAllocation worker) {
+    /** Under constant churn, plans are too frequent to follow each burst of demand. */
+    private boolean mayBeShort(ModelAllocation model) {
+        return !constantChurn || model.spec().workload().saturatedMinutes() > 0;
+    }
+
+    /** True if a model's shortage has lasted as long as the worker needs to download the span. */
+    private boolean outlastsDownload(ModelAllocation model, Span span, WorkerAllocation worker) {
         double lastedMillis =
-                WorkloadMeter.DEMAND_DECAY_MILLIS + 60e3 * model.spec().workload().demandMinutes();
-        return lastedMillis >= worker.downloadMillis(model, span);
+                WorkloadMeter.DEMAND_DECAY_MILLIS
+                        + 60e3 * model.spec().workload().saturatedMinutes();
+        return mayBeShort(model) && lastedMillis >= worker.downloadMillis(model, span);
     }
 
     private boolean tryMove(SpanCapacities.Entry donor, PlannedShard shard) {
@@ -447,15 +461,10 @@ final class ReplicaPlanner {
         capacities.beforeRemove(shard);
         model.remove(shard);
         SpanCapacities.Entry bottleneck =
-                bottleneckFor(
+                shortageFor(
                         shard.worker(),
                         Math.min(SHORT_CAPACITY, remainingCapacity / MIN_REMAINING_RATIO));
-        boolean worthMoving =
-                bottleneck != null
-                        && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity()
-                        && outlastsDownload(
-                                capacities.model(bottleneck), bottleneck.span(), shard.worker());
-        if (bottleneck != null && worthMoving) {
+        if (bottleneck != null && bottleneck.capacity() * MIN_CAPACITY_RATIO <= donor.capacity()) {
             ModelAllocation other = capacities.model(bottleneck);
             PlannedShard assigned =
                     other.assign(shard.worker(), bottleneck.span(), other.kvCells());

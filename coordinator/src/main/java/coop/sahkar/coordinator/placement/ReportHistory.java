@@ -64,7 +64,10 @@ final class ReportHistory {
                 boolean running = worker.sessions(shard) > 0;
                 if (shard.phase() == ShardStatus.Phase.FAILED) {
                     failures.merge(key, new Failure(0, now), (old, _) -> old.seenAgain(now));
-                } else if (shard.serving()) {
+                } else if (shard.phase() != ShardStatus.Phase.DRAINING) {
+                    meter(shard.modelId()).addReplica(shard.span(), running);
+                }
+                if (shard.serving()) {
                     meter(shard.modelId()).add(shard, reports.get(key));
                     newReports.put(key, shard);
                 }

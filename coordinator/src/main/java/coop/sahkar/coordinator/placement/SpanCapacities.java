@@ -48,6 +48,11 @@ final class SpanCapacities {
         return entries.descendingSet().stream().limit(limit).toList();
     }
 
+    /** Returns the capacity of a model's slowest layer. */
+    double lowest(ModelAllocation model) {
+        return entry(models.indexOf(model), model.spec().layers()).capacity();
+    }
+
     ModelAllocation model(Entry entry) {
         return models.get(entry.model());
     }

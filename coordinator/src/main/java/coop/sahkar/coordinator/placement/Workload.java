@@ -9,8 +9,9 @@ import org.jspecify.annotations.Nullable;
  * @param turn its typical turn; null until a few have finished
  * @param recentTurns the turns of about the last hour
  * @param cachedTokens the tokens of long chats that one of its shards holds
- * @param demandMinutes about how long its demand has been at least as high as now; 0 without demand
+ * @param saturatedMinutes about how long all replicas of some layer have been running sessions
  */
-public record Workload(@Nullable Turn turn, int recentTurns, int cachedTokens, int demandMinutes) {
+public record Workload(
+        @Nullable Turn turn, int recentTurns, int cachedTokens, int saturatedMinutes) {
     static final Workload NONE = new Workload(null, 0, 0, 0);
 }

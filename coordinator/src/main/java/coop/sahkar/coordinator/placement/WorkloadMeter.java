@@ -4,6 +4,8 @@ import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.TurnCounts;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Span;
+import java.util.BitSet;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,11 +27,17 @@ final class WorkloadMeter {
     private static final int MAX_TURNS = 128;
 
     /** Longer than any shard's download. */
-    private static final int MAX_DEMAND_MINUTES = 256;
+    private static final int MAX_SATURATED_MINUTES = 256;
+
+    /** Saturation fades this many times as slowly as it grows, so that it outlasts pauses. */
+    private static final int FADE_DIVISOR = 4;
+
+    private final BitSet busyLayers = new BitSet();
+    private final BitSet idleLayers = new BitSet();
 
     private double rows;
     private long demand = 1;
-    private long demandMillis;
+    private long saturatedMillis;
     private double recentTurns;
     private long averagedTurns;
     private double cached;
@@ -61,6 +69,11 @@ final class WorkloadMeter {
         }
     }
 
+    /** Adds a replica. One that is still downloading counts as idle, since it ends a shortage. */
+    void addReplica(Span span, boolean running) {
+        (running ? busyLayers : idleLayers).set(span.first(), span.end());
+    }
+
     private double average(double mean, long tokens, long turns) {
         double each = Math.clamp((double) tokens / turns, 0, Limits.MAX_POSITIONS);
         return mean + (each - mean) * Math.min(1, (double) turns / averagedTurns);
@@ -71,12 +84,9 @@ final class WorkloadMeter {
         double perSecond = Math.max(1, rows * 1000 / DEMAND_DECAY_MILLIS);
         if (differs(perSecond, (double) demand, DEMAND_STEP)) {
             double steps = Math.rint(Math.log(perSecond) / Math.log(DEMAND_STEP));
-            demandMillis = perSecond > (double) demand ? 0 : demandMillis;
             demand = Math.round(Math.pow(DEMAND_STEP, steps));
-        } else {
-            demandMillis += elapsedMillis;
         }
-        long minutes = demand == 1 ? 0 : Math.min(MAX_DEMAND_MINUTES, demandMillis / 60_000);
+        updateSaturation(elapsedMillis);
         Turn turn = workload.turn();
         if (turn == null
                 ? averagedTurns >= MIN_TURNS
@@ -93,10 +103,18 @@ final class WorkloadMeter {
                         turn,
                         follow(Math.rint(recentTurns), workload.recentTurns()),
                         follow((double) longChatTokens, workload.cachedTokens()),
-                        (int) Long.highestOneBit(minutes));
+                        (int) Long.highestOneBit(saturatedMillis / 60_000));
         longChatTokens = 0;
         rows *= Math.exp(-elapsedMillis / DEMAND_DECAY_MILLIS);
         recentTurns *= Math.exp(-elapsedMillis / TURNS_DECAY_MILLIS);
+    }
+
+    private void updateSaturation(long elapsedMillis) {
+        busyLayers.andNot(idleLayers);
+        long change = busyLayers.isEmpty() ? -elapsedMillis / FADE_DIVISOR : elapsedMillis;
+        saturatedMillis = Math.clamp(saturatedMillis + change, 0, MAX_SATURATED_MINUTES * 60_000L);
+        busyLayers.clear();
+        idleLayers.clear();
     }
 
     private static int follow(double value, int coarse) {
