@@ -323,8 +323,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                                     alive -> submit(new Event.Probed(call, alive)));
             case HeadAction.Cancel(var call, var reason) -> headCall(call).cancel(reason);
             case HeadAction.Detach(var call, var reason) -> headCall(call).abandon(reason);
-            case HeadAction.EvictConnection(var call) ->
-                    runner.heads().evict(call.workerId(), headCall(call).endpoint());
+            case HeadAction.EvictConnection(var call) -> runner.heads().evict(headCall(call));
         }
     }
 

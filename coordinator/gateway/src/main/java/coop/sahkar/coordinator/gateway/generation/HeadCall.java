@@ -65,6 +65,11 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
         return endpoint;
     }
 
+    /** Returns null until the call has started. */
+    @Nullable HeadConnection connection() {
+        return channel;
+    }
+
     /** Starts the call; the deadline is passed on so that the head gives up in time too. */
     void start(HeadConnection channel, RunRequest request, @Nullable Deadline deadline) {
         this.channel = channel;

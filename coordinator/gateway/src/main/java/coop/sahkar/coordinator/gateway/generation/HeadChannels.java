@@ -50,16 +50,20 @@ final class HeadChannels implements AutoCloseable {
         HeadConnection created = new HeadConnection(connect(peer), loops);
         byPeer.put(peer, created);
         if (byPeer.size() > GatewayLimits.MAX_HEAD_CHANNELS) {
-            byPeer.pollFirstEntry().getValue().shutdown();
+            byPeer.pollFirstEntry().getValue().retire();
         }
         return created;
     }
 
-    /** Evicts a failed connection, so that the next call does not wait for its backoff. */
-    synchronized void evict(String workerId, String endpoint) {
-        HeadConnection failed = byPeer.remove(new Peer(workerId, endpoint));
-        if (failed != null) {
-            failed.shutdown();
+    /**
+     * Evicts the connection of a failed call, so that the next call does not wait for its backoff.
+     * A newer connection to that head stays.
+     */
+    synchronized void evict(HeadCall failed) {
+        HeadConnection connection = failed.connection();
+        if (connection != null
+                && byPeer.remove(new Peer(failed.workerId(), failed.endpoint()), connection)) {
+            connection.retire();
         }
     }
 

@@ -7,6 +7,8 @@ import io.grpc.ClientStreamTracer;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
+import io.grpc.Status;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -18,14 +20,17 @@ final class HeadConnection extends Channel {
     private final HeadEventLoops loops;
     private final UploadLimiter uploads = new UploadLimiter();
     private final AtomicLong receivedCount = new AtomicLong();
+    private final AtomicInteger openCalls = new AtomicInteger();
     private final ClientStreamTracer.Factory tracerFactory =
             new ClientStreamTracer.Factory() {
                 @Override
                 public ClientStreamTracer newClientStreamTracer(
                         ClientStreamTracer.StreamInfo info, Metadata headers) {
-                    return new InboundCounter();
+                    openCalls.incrementAndGet();
+                    return new CallTracer();
                 }
             };
+    private volatile boolean retired;
 
     HeadConnection(ManagedChannel channel, HeadEventLoops loops) {
         this.channel = channel;
@@ -33,7 +38,7 @@ final class HeadConnection extends Channel {
     }
 
     /** Runs on the event loop, before the message is dispatched. */
-    private final class InboundCounter extends ClientStreamTracer {
+    private final class CallTracer extends ClientStreamTracer {
         @Override
         public void inboundMessage(int number) {
             receivedCount.incrementAndGet();
@@ -42,6 +47,12 @@ final class HeadConnection extends Channel {
         @Override
         public void inboundTrailers(Metadata trailers) {
             receivedCount.incrementAndGet();
+        }
+
+        @Override
+        public void streamClosed(Status status) {
+            openCalls.decrementAndGet();
+            shutDownIfUnused();
         }
     }
 
@@ -59,9 +70,19 @@ final class HeadConnection extends Channel {
         loops.whenCaughtUp(task);
     }
 
-    /** Shuts down gracefully, letting running calls finish. */
-    void shutdown() {
-        channel.shutdown();
+    /**
+     * Shuts down once its calls have ended. Until then it must carry their probes, or one failed
+     * call would make the head look dead to all others.
+     */
+    void retire() {
+        retired = true;
+        shutDownIfUnused();
+    }
+
+    private void shutDownIfUnused() {
+        if (retired && openCalls.get() == 0) {
+            channel.shutdown();
+        }
     }
 
     void shutdownNow() {
