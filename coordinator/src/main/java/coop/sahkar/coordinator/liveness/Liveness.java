@@ -131,18 +131,22 @@ public final class Liveness {
     }
 
     /**
-     * True while a large pool reconnects. Its reports are then too incomplete to plan by, and
-     * planning would take CPU time from the handshakes.
+     * True while more than a few workers reconnect. Their reports are then too incomplete to plan
+     * by, and planning would take CPU time from the handshakes. A large pool does not wait for
+     * workers without shards, since many of those are offline.
      */
     public boolean isPoolReconnecting() {
         PoolState state = pool.state();
-        if (!scale().isLarge()
+        if (scale().reconnectMillis() == 0
                 || !leases.isAwaitPeriod(state.policy().leaseMillis(), clockMillis())) {
             return false;
         }
-        Set<String> assigned = state.placement().assignments().keySet();
-        long absent = assigned.stream().filter(id -> !of(id).isReporting()).count();
-        return absent > MAX_ABSENT_SHARE * assigned.size();
+        Set<String> expected =
+                scale().isLarge()
+                        ? state.placement().assignments().keySet()
+                        : state.workers().keySet();
+        long absent = expected.stream().filter(id -> !of(id).isReporting()).count();
+        return absent > MAX_ABSENT_SHARE * expected.size();
     }
 
     /** Sets the shards, by worker id, that placement removes as soon as no session uses them. */

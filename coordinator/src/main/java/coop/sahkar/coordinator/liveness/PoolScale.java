@@ -13,6 +13,9 @@ import coop.sahkar.governance.Policy;
 public record PoolScale(int workers) {
     private static final int MAX_SMALL_WORKERS = 64;
 
+    /** So few workers reconnect within one lease, even to a coordinator on a busy machine. */
+    private static final int MAX_WORKERS_PER_LEASE = 8;
+
     private static final long SCAN_MILLIS_PER_WORKER = 1;
     private static final long MAX_SCAN_MILLIS = 5_000;
     private static final int MIN_REPORTS_PER_LEASE = 4;
@@ -20,7 +23,9 @@ public record PoolScale(int workers) {
     /** A returning worker's TLS handshakes take about half of this on one core of a cold JVM. */
     private static final long RECONNECT_MILLIS_PER_WORKER = 300;
 
-    private static final long MAX_RECONNECT_MILLIS = 5 * 60_000;
+    private static final long MIN_RECONNECT_MILLIS = 15_000;
+    private static final long MAX_RECONNECT_MILLIS = 15 * 60_000;
+    private static final int MAX_BACKOFF_MILLIS = 15_000;
 
     /** A worker retries at least this often while it is awaited. */
     private static final int MIN_RECONNECT_ATTEMPTS = 20;
@@ -64,14 +69,17 @@ public record PoolScale(int workers) {
 
     /** Returns the time, beyond one lease, that all workers together may need to reconnect. */
     public long reconnectMillis() {
-        return isLarge()
-                ? Math.min(MAX_RECONNECT_MILLIS, workers * RECONNECT_MILLIS_PER_WORKER)
+        return workers > MAX_WORKERS_PER_LEASE
+                ? Math.clamp(
+                        workers * RECONNECT_MILLIS_PER_WORKER,
+                        MIN_RECONNECT_MILLIS,
+                        MAX_RECONNECT_MILLIS)
                 : 0;
     }
 
     /** Returns a worker's longest backoff, which keeps the rate of all attempts level. */
     public int maxBackoffMillis() {
-        return (int) (reconnectMillis() / MIN_RECONNECT_ATTEMPTS);
+        return (int) Math.min(MAX_BACKOFF_MILLIS, reconnectMillis() / MIN_RECONNECT_ATTEMPTS);
     }
 
     /** Returns how many generations a coordinator runs at once. A changed setting stays. */

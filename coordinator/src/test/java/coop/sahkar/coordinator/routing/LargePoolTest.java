@@ -36,6 +36,8 @@ import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** A coordinator that has just started, with 150 heads and 150 tails. Lower numbers are faster. */
 class LargePoolTest {
@@ -125,6 +127,17 @@ class LargePoolTest {
         attach(290);
         assertThat(liveness.isPoolReconnecting()).isFalse();
         assertThat(liveness.of("w299").keepsAssignment()).isTrue();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"8, 0, false", "10, 20, true", "30, 20, true", "30, 30, false", "3000, 400, true"})
+    void theWaitForWorkersFollowsThePool(int workers, int seconds, boolean waits) {
+        state = state(workers, Map.of(model.id(), model));
+        liveness.awaitWorkers();
+        now = seconds * 1_000L;
+        attach(workers / 2);
+
+        assertThat(liveness.isPoolReconnecting()).isEqualTo(waits);
     }
 
     @Test
