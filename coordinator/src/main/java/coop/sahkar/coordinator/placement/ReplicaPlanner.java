@@ -4,7 +4,9 @@ import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Optional;
 import java.util.TreeSet;
@@ -76,6 +78,7 @@ final class ReplicaPlanner {
         for (int round = 0; round < MAX_ROUNDS; round++) {
             List<SpanCapacities.Entry> critical = criticalSpans();
             assignIdleWorkers(worker -> take(critical, firstFitting(worker, critical, true)));
+            sortByFewestCandidates(critical);
             assignIdleWorkers(worker -> take(critical, firstFitting(worker, critical, false)));
             addSecondReplica();
             criticalSpans().forEach(span -> takeReplica(span, _ -> true));
@@ -104,6 +107,23 @@ final class ReplicaPlanner {
             addReserves();
         }
         rebalance();
+    }
+
+    /** Keeps a large worker from taking a span that a small one could hold, if another needs it. */
+    private void sortByFewestCandidates(List<SpanCapacities.Entry> spans) {
+        Map<SpanCapacities.Entry, Long> candidates = new LinkedHashMap<>();
+        for (SpanCapacities.Entry entry : spans) {
+            ModelAllocation model = capacities.model(entry);
+            candidates.put(
+                    entry,
+                    workers.stream()
+                            .filter(WorkerAllocation::isIdle)
+                            .filter(worker ->
+                                    model.canAssign(worker, entry.span(), model.kvCells()))
+                            .limit(spans.size())
+                            .count());
+        }
+        spans.sort(Comparator.comparing(candidates::get));
     }
 
     private static SpanCapacities.@Nullable Entry take(

@@ -10,6 +10,7 @@ import static coop.sahkar.coordinator.placement.PlannerTest.worker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.testing.SeededTest;
@@ -64,6 +65,22 @@ class PlannerConvergenceTest {
                     .as("round %d settles", round)
                     .isEqualTo(plan.assignments());
         }
+    }
+
+    @Test
+    void aLargeIdleWorkerTakesTheSpareThatNoOtherCanHold() {
+        PlanModel small = model("m0", 2, 0, 1);
+        PlanModel large = model("m1", 22, 0, 3);
+        List<PlanWorker> workers =
+                List.of(
+                        worker("primary", 54_200_000, 98_000_000),
+                        worker("large", 36_150_000, 57_000_000),
+                        worker("small", 17_975_000, 52_000_000));
+
+        Plan plan = plan(Placement.EMPTY, List.of(small, large), workers);
+
+        assertThat(plan.of("large")).extracting(AssignedShard::modelId).containsExactly(large.id());
+        assertThat(plan.of("small")).extracting(AssignedShard::modelId).containsExactly(small.id());
     }
 
     /** Workers leave and return; the online ones carry out every plan. */
