@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import com.google.common.util.concurrent.MoreExecutors;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.proto.time.Time;
@@ -27,9 +28,7 @@ import org.jspecify.annotations.Nullable;
  * is sent when the head's {@link UploadLimiter} has room for it.
  */
 public final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEvent> {
-    private static final long UPLOAD_PROBE_MILLIS = 15_000;
-
-    /** Receives the call's events. */
+    /** Receives the call's events, possibly on an event loop, so it must not block. */
     public interface Receiver {
         void onEvent(HeadCall call, GenerationEvent event);
 
@@ -107,7 +106,7 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
         if (standby) {
             stub.runStandby(request, this);
         } else {
-            stub.run(request, this);
+            stub.withExecutor(MoreExecutors.directExecutor()).run(request, this);
         }
     }
 
@@ -133,11 +132,7 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
             return;
         }
         long receivedBefore = connection.receivedCount();
-        // On a slow link, the probe waits behind the images that are being sent.
-        long millis =
-                connection.uploads().isBusy()
-                        ? Math.max(timeoutMillis, UPLOAD_PROBE_MILLIS)
-                        : timeoutMillis;
+        long millis = Math.max(timeoutMillis, connection.maxDelayMillis());
         LivenessProbe probe =
                 new LivenessProbe(
                         () -> connection.receivedCount() > receivedBefore,

@@ -1,9 +1,11 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ClientCall;
 import io.grpc.ClientStreamTracer;
+import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
@@ -16,6 +18,8 @@ import java.util.concurrent.atomic.AtomicLong;
  * that the head is alive. Thread-safe.
  */
 final class HeadConnection extends Channel {
+    private static final long UPLOAD_DELAY_MILLIS = 15_000;
+
     private final ManagedChannel channel;
     private final HeadEventLoops loops;
     private final UploadLimiter uploads = new UploadLimiter();
@@ -58,6 +62,19 @@ final class HeadConnection extends Channel {
 
     UploadLimiter uploads() {
         return uploads;
+    }
+
+    /**
+     * Returns how long a new call may wait behind images on a slow link, or behind the handshakes,
+     * which take five round trips through the relay.
+     */
+    long maxDelayMillis() {
+        if (uploads.isBusy()) {
+            return UPLOAD_DELAY_MILLIS;
+        }
+        return channel.getState(false) == ConnectivityState.CONNECTING
+                ? GatewayLimits.HEAD_CONNECT_MILLIS
+                : 0;
     }
 
     /** Returns the number of messages and trailers received. */

@@ -3,12 +3,14 @@ package coop.sahkar.coordinator.gateway.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.HeadProbe;
 import coop.sahkar.proto.v1.HeadProbeAnswer;
 import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.Server;
 import io.grpc.Status;
@@ -17,6 +19,8 @@ import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -25,7 +29,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** One failed call must not fail the other calls to its head. */
+/** Neither one failed call nor a slow handshake may make a healthy head look dead. */
 class HeadChannelsTest implements HeadCall.Receiver {
     private static final long PROBE_MILLIS = 60_000;
 
@@ -95,6 +99,26 @@ class HeadChannelsTest implements HeadCall.Receiver {
         channels.evict(second);
 
         assertThat(channels.get("head", endpoint)).isSameAs(next);
+    }
+
+    @Test
+    void aHeadHasTheConnectTimeoutForItsHandshake() throws IOException {
+        try (ManualTime time = new ManualTime();
+                ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            String address = "127.0.0.1:" + silent.getLocalPort();
+            HeadCall call = new HeadCall("head", address, this, time);
+            call.start(channels.get("head", address), RunRequest.getDefaultInstance(), null);
+            CompletableFuture<Boolean> alive = new CompletableFuture<>();
+            call.probe(1, time.newScheduler("probes"), alive::complete);
+            time.awaitScheduled(1);
+
+            time.advance(Duration.ofMillis(GatewayLimits.HEAD_CONNECT_MILLIS - 1));
+            time.awaitScheduled(1);
+            assertThat(alive).isNotDone();
+
+            time.advance(Duration.ofMillis(1));
+            assertThat(alive.join()).isFalse();
+        }
     }
 
     private HeadCall start() {
