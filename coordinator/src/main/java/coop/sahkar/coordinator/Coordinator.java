@@ -46,7 +46,6 @@ import coop.sahkar.coordinator.placement.PlacementLoop;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
-import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.routing.PoolRouteRepairer;
@@ -85,7 +84,6 @@ import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.ModelCopy;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelFit;
-import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
@@ -106,7 +104,6 @@ import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -525,11 +522,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     @Override
     public OptionalInt loadPercent(String modelId) {
-        return Stream.ofNullable(log.state().models().get(modelId))
-                .map(routes::availability)
-                .filter(now -> now.state() == ModelState.MODEL_STATE_LOADING)
-                .mapToInt(Availability::loadPercent)
-                .findFirst();
+        return routes.loadPercent(modelId);
     }
 
     @Override

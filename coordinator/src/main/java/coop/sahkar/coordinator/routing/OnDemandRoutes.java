@@ -1,13 +1,16 @@
 package coop.sahkar.coordinator.routing;
 
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ScanCache;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.ModelState;
 import java.util.List;
+import java.util.OptionalInt;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 
 /**
  * Tells the callers of a selector and a repairer when it will help to wait for a model to load, or
@@ -23,6 +26,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
     private final RouteRepairer repairer;
     private final LongSupplier unixMillis;
     private final AbsentWorkers absent;
+    private final ScanCache<String, Availability> availabilities;
 
     public OnDemandRoutes(
             PoolView pool,
@@ -38,6 +42,7 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         this.repairer = repairer;
         this.unixMillis = unixMillis;
         this.absent = new AbsentWorkers(liveness);
+        this.availabilities = new ScanCache<>(liveness);
     }
 
     /** Returns the plan's outcome as requests meet it. */
@@ -113,6 +118,18 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
     public Availability availability(ModelRecord model) {
         return Availability.of(
                 pool.state(), model, liveness.holders(model.id()), plan, unixMillis.getAsLong());
+    }
+
+    /**
+     * Returns how far a model has been loaded; empty unless it is loading. Every queued request
+     * asks at each tick, so they share one scan.
+     */
+    public OptionalInt loadPercent(String modelId) {
+        return Stream.ofNullable(pool.state().models().get(modelId))
+                .map(model -> availabilities.get(modelId, () -> availability(model)))
+                .filter(now -> now.state() == ModelState.MODEL_STATE_LOADING)
+                .mapToInt(Availability::loadPercent)
+                .findFirst();
     }
 
     private static RouteResult loading(Availability availability) {

@@ -30,6 +30,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -176,6 +177,43 @@ class LargePoolTest {
         assertThat(cache.get("", count::incrementAndGet)).isEqualTo(3);
         state = state(64, Map.of());
         assertThat(cache.get("", count::incrementAndGet)).as("a small pool").isEqualTo(4);
+    }
+
+    @Test
+    void queuedRequestsShareOneScanForTheLoadProgress() {
+        PlanOutcome counting =
+                new PlanOutcome() {
+                    @Override
+                    public String reason(String modelId) {
+                        count.incrementAndGet();
+                        return "";
+                    }
+
+                    @Override
+                    public boolean isDraining(String modelId) {
+                        return false;
+                    }
+
+                    @Override
+                    public boolean isFrozen() {
+                        return false;
+                    }
+                };
+        OnDemandRoutes routes =
+                new OnDemandRoutes(
+                        () -> state,
+                        liveness,
+                        counting,
+                        selector,
+                        _ -> {
+                            throw new AssertionError();
+                        },
+                        () -> now);
+        OptionalInt first = routes.loadPercent(model.id());
+        assertThat(count.getAndSet(0)).isPositive();
+
+        assertThat(routes.loadPercent(model.id())).isEqualTo(first);
+        assertThat(count).hasValue(0);
     }
 
     @Test

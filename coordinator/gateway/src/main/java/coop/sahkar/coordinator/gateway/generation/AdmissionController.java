@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -43,6 +45,7 @@ public final class AdmissionController {
     private final LongSupplier clockMillis;
     private final AdmissionQueue<Entry> queue;
     private final Map<Applicant, Entry> admitted = new LinkedHashMap<>();
+    private final Multiset<String> admittedAccounts = HashMultiset.create();
 
     /** When each lane last admitted a request while others waited. */
     private final Map<String, Long> movedMillis = new LinkedHashMap<>();
@@ -152,7 +155,7 @@ public final class AdmissionController {
             return false;
         }
         Entry entry = new Entry(applicant, previous.flow(), request, previous.sinceMillis());
-        admitted.put(applicant, entry);
+        admit(entry);
         queue.addFirst(entry.waiter());
         schedulePoll();
         return true;
@@ -166,7 +169,7 @@ public final class AdmissionController {
                 Entry entry =
                         new Entry(
                                 applicant, previous.flow(), request, clockMillis.getAsLong(), true);
-                admitted.put(applicant, entry);
+                admit(entry);
                 queue.addFirst(entry.waiter());
                 schedulePoll();
                 return;
@@ -177,15 +180,18 @@ public final class AdmissionController {
 
     /** The number of an account's admitted generations. */
     synchronized int runningCount(String account) {
-        return (int)
-                admitted.values().stream()
-                        .filter(entry -> entry.flow().account().equals(account))
-                        .count();
+        return admittedAccounts.count(account);
     }
 
     /** Admits, without queuing, a generation that another coordinator had admitted. */
     synchronized void admitResumed(Applicant applicant, Flow flow, RouteQuery request) {
-        admitted.put(applicant, new Entry(applicant, flow, request, clockMillis.getAsLong()));
+        admit(new Entry(applicant, flow, request, clockMillis.getAsLong()));
+    }
+
+    private void admit(Entry entry) {
+        if (admitted.put(entry.applicant(), entry) == null) {
+            admittedAccounts.add(entry.flow().account());
+        }
     }
 
     /** Removes an applicant that has finished or given up, and admits waiting ones. */
@@ -193,7 +199,9 @@ public final class AdmissionController {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
             queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
-            if (admitted.remove(applicant) != null) {
+            Entry released = admitted.remove(applicant);
+            if (released != null) {
+                admittedAccounts.remove(released.flow().account());
                 admitWaiting(replies);
             }
         }
@@ -297,9 +305,7 @@ public final class AdmissionController {
         queue.markServed(waiter, now);
         // A requeued request is no progress: its workers may turn out to be full again.
         if (entry.preempted() || !admitted.containsKey(entry.applicant())) {
-            admitted.put(
-                    entry.applicant(),
-                    new Entry(entry.applicant(), entry.flow(), entry.request(), now));
+            admit(new Entry(entry.applicant(), entry.flow(), entry.request(), now));
             if (queue.hasWaiters(entry.lane())) {
                 movedMillis.put(entry.lane(), now);
             }

@@ -66,6 +66,8 @@ class AdmissionControllerTest {
             assertThat(admission.requeue(applicants.get(3), query))
                     .as("after a long wait")
                     .isTrue();
+            assertThat(admission.runningCount("asha")).isEqualTo(1);
+            assertThat(admission.runningCount("bela")).isZero();
 
             time.advance(almostTimeout);
             assertThat(admission.queuedCount()).isEqualTo(1);
