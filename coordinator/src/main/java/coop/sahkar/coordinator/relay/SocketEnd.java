@@ -83,10 +83,12 @@ final class SocketEnd implements TunnelEnd {
         queue.add(data); // Cannot overflow: the tunnel requests a chunk only after isReady.
     }
 
-    /** Allows one chunk in flight in addition to the one being written. */
+    /**
+     * True also while one chunk waits, so that the next is requested without a change of thread.
+     */
     @Override
     public boolean isReady() {
-        return queue.isEmpty();
+        return queue.size() <= 1;
     }
 
     @Override

@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * One connection through the relay, with flow control. A chunk is requested from one end only when
- * the other is ready and the worker's rate limit allows it. So at most one chunk is buffered in
+ * the other is ready and the worker's rate limit allows it. So only a few chunks are buffered in
  * each direction, and a slow reader applies backpressure to the writer.
  */
 public final class Tunnel {

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import com.google.common.collect.Iterables;
 import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.grpc.GrpcSerializationFormats;
@@ -12,9 +13,11 @@ import com.linecorp.armeria.server.Server;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServerListener;
 import com.linecorp.armeria.server.ServiceBindingBuilder;
+import com.linecorp.armeria.server.ServiceRequestContext;
 import com.linecorp.armeria.server.cors.CorsService;
 import com.linecorp.armeria.server.cors.CorsServiceBuilder;
 import com.linecorp.armeria.server.grpc.GrpcService;
+import com.linecorp.armeria.server.grpc.GrpcServiceBuilder;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccountService;
@@ -83,7 +86,6 @@ import java.net.ServerSocket;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -97,14 +99,12 @@ import org.slf4j.LoggerFactory;
 public final class Gateway implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Gateway.class);
 
-    /**
-     * These never block, and have their own threads, so that no report or token queues behind
-     * requests.
-     */
-    private static final Set<String> WORKER_STREAMS =
-            Set.of(
-                    WorkerControlGrpc.getAttachMethod().getFullMethodName(),
-                    RelayGrpc.getCarryMethod().getFullMethodName());
+    /** It never blocks, and has its own threads, so that no report queues behind requests. */
+    private static final String CONTROL_STREAM =
+            "/" + WorkerControlGrpc.getAttachMethod().getFullMethodName();
+
+    /** It only forwards chunks, which costs less than a change of thread for each. */
+    private static final String RELAY_STREAM = "/" + RelayGrpc.getCarryMethod().getFullMethodName();
 
     private final Server server;
     private final GenerationRunner runner;
@@ -564,37 +564,46 @@ public final class Gateway implements AutoCloseable {
             GrpcAccessInterceptor access,
             Iterable<BindableService> forPeers,
             GenerationService generation) {
-        GrpcService grpc =
-                GrpcService.builder()
-                        .intercept(access)
-                        .addServices(pool.services())
+        GrpcService onEventLoop = poolServices(pool, access).build();
+        GrpcService blocking =
+                poolServices(pool, access)
                         .addServices(forPeers)
                         .addService(generation)
                         .addService(generation.restricted())
                         .addService(new AccountsGrpcService(pool.accessControl(), pool::status))
-                        .supportedSerializationFormats(GrpcSerializationFormats.PROTO)
-                        .maxRequestMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
-                        .maxResponseMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
                         .useBlockingTaskExecutor(true)
                         .build();
-        HttpService unlimited =
-                grpc.decorate((inner, context, request) -> {
-                    context.clearRequestTimeout();
-                    context.setMaxRequestLength(GatewayTls.maxRequestLength(request.path()));
-                    return inner.serve(context, GenerationService.limit(context, request));
-                });
         BlockingTaskExecutor streams =
                 BlockingTaskExecutor.builder()
                         .threadNamePrefix("sahkar-worker-streams")
                         .numThreads(Math.ceilDiv(Runtime.getRuntime().availableProcessors(), 2))
                         .build();
-        for (Route route : grpc.routes()) {
+        for (Route route : blocking.routes()) {
             ServiceBindingBuilder binding = builder.route().addRoute(route);
-            if (WORKER_STREAMS.contains(route.patternString().substring(1))) {
+            if (route.patternString().equals(CONTROL_STREAM)) {
                 binding.blockingTaskExecutor(streams, true);
             }
-            binding.build(unlimited);
+            binding.build(
+                    (route.patternString().equals(RELAY_STREAM) ? onEventLoop : blocking)
+                            .decorate(Gateway::serveUnlimited));
         }
+    }
+
+    private static GrpcServiceBuilder poolServices(GatewayPool pool, GrpcAccessInterceptor access) {
+        return GrpcService.builder()
+                .intercept(access)
+                .addServices(pool.services())
+                .supportedSerializationFormats(GrpcSerializationFormats.PROTO)
+                .maxRequestMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
+                .maxResponseMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES);
+    }
+
+    private static HttpResponse serveUnlimited(
+            HttpService inner, ServiceRequestContext context, HttpRequest request)
+            throws Exception {
+        context.clearRequestTimeout();
+        context.setMaxRequestLength(GatewayTls.maxRequestLength(request.path()));
+        return inner.serve(context, GenerationService.limit(context, request));
     }
 
     private static Function<? super HttpService, CorsService> cors(List<String> origins) {

@@ -109,14 +109,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     void start() {
         syncContext.execute(() -> {
             listener.onBegin(this);
-            int tickMillis = runner.timeouts().tickMillis();
-            ticker =
-                    syncContext.scheduleWithFixedDelay(
-                            this::tick,
-                            tickMillis,
-                            tickMillis,
-                            TimeUnit.MILLISECONDS,
-                            runner.timer());
+            scheduleTick(now());
             slot =
                     runner.concurrency()
                             .acquire(caller, workload, () -> submit(new Event.Start()), this::fail);
@@ -172,8 +165,20 @@ public final class GenerationRun implements AdmissionController.Applicant {
         submit(new Event.Routed(result));
     }
 
+    /** All runs tick at the same instants, so that the timer's thread wakes once for them. */
+    private void scheduleTick(long now) {
+        int interval = runner.timeouts().tickMillis();
+        ticker =
+                syncContext.schedule(
+                        this::tick,
+                        interval - Math.floorMod(now, interval),
+                        TimeUnit.MILLISECONDS,
+                        runner.timer());
+    }
+
     private void tick() {
         long now = now();
+        scheduleTick(now);
         meter.tick(now);
         String silentHead = machine.silentHead(now);
         handle(
