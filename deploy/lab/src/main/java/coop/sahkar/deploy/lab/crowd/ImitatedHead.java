@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.lab.crowd;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
@@ -94,10 +95,11 @@ final class ImitatedHead extends HeadGrpc.HeadImplBase {
                     GenerationEvent.newBuilder()
                             .setStarted(Started.newBuilder().setPromptTokens(PROMPT_TOKENS))
                             .build());
-            send(committed);
+            send(committed, Time.system().monotonicMillis());
         }
 
-        private void send(int index) {
+        /** A late token does not delay the next, since a real head has its own processor. */
+        private void send(int index, long dueMillis) {
             if (index < tokens && !events.isCancelled()) {
                 route.forEach(shard -> shard.setRowsComputed(shard.getRowsComputed() + 1));
                 events.onNext(
@@ -108,7 +110,8 @@ final class ImitatedHead extends HeadGrpc.HeadImplBase {
                                                 .addTokens(index)
                                                 .setText(" word"))
                                 .build());
-                crowd.later(tokens == 1 ? 0 : 1_000 / TOKENS_PER_SECOND, () -> send(index + 1));
+                long next = dueMillis + (tokens == 1 ? 0 : 1_000 / TOKENS_PER_SECOND);
+                crowd.later(next - Time.system().monotonicMillis(), () -> send(index + 1, next));
                 return;
             }
             occupy(-1);
