@@ -16,7 +16,17 @@ record Plan(Target target, Step step) {
     }
 
     static Plan next(PlanInput input, LoadOrder order, Activity activity) {
-        Target target = Target.of(input, order, Target.NONE);
+        return towards(Target.of(input, order, Target.NONE), input, order, activity);
+    }
+
+    /** Returns the next step to the same target, or a fresh plan if there is none. */
+    Plan advance(PlanInput input) {
+        Plan further = towards(target, input, LoadOrder.EMPTY, Activity.IDLE);
+        return further.assignments().equals(input.current().assignments()) ? next(input) : further;
+    }
+
+    private static Plan towards(
+            Target target, PlanInput input, LoadOrder order, Activity activity) {
         Step step = new StepBuilder(target, input, activity).build();
         Placement next = new Placement(1, 0, step.assignments());
         assertThat(ProposalCheck.violation(input, next, order.models()::contains))

@@ -33,9 +33,16 @@ class PlannerConvergenceTest {
     /** Its repair adds a standby, which then allows a move for speed: eight changes in all. */
     private static final int TWO_MOVES_SEED = 785_136_107;
 
+    /** A target that is computed in the middle of its move gives that move up. */
+    private static final int KEPT_TARGET_SEED = 104_923_741;
+
     private static final int FIXED_SEEDS = 3_000;
 
-    /** The pools of the fixed seeds converge within this many plans; others may need two moves. */
+    /**
+     * The pools of the fixed seeds converge within this many plans, even with a new target in each.
+     * Others may need two moves, and keep a target until it is reached, as {@link TargetKeeper}
+     * does.
+     */
     private static final int MAX_PLANS = 8;
 
     private static final int ROUNDS = Boolean.getBoolean("sahkar.campaign") ? 3_000 : 100;
@@ -90,7 +97,7 @@ class PlannerConvergenceTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {0, CYCLING_SEED, TWO_MOVES_SEED})
+    @ValueSource(ints = {0, CYCLING_SEED, TWO_MOVES_SEED, KEPT_TARGET_SEED})
     void convergesForPinnedSeeds(int seed) {
         assertConverges(seed);
     }
@@ -108,23 +115,26 @@ class PlannerConvergenceTest {
                     worker("w" + w, memory, 1 + random.nextInt(100_000_000))
                             .withTraits(PlannerTest.MULTI_STAGE));
         }
-        int maxPlans = seed <= FIXED_SEEDS ? MAX_PLANS : MAX_PLANS + 1;
-        Placement whole = converge("seed " + seed, maxPlans, Placement.EMPTY, models, workers);
+        boolean strict = seed <= FIXED_SEEDS;
+        Placement whole = converge("seed " + seed, strict, Placement.EMPTY, models, workers);
         List<PlanWorker> fewer = workers.subList(1, workers.size());
-        Placement without = converge("seed " + seed + ", one gone", maxPlans, whole, models, fewer);
-        converge("seed " + seed + ", back again", maxPlans, without, models, workers);
+        Placement without = converge("seed " + seed + ", one gone", strict, whole, models, fewer);
+        converge("seed " + seed + ", back again", strict, without, models, workers);
     }
 
     private static Placement converge(
             String description,
-            int maxPlans,
+            boolean strict,
             Placement before,
             List<PlanModel> models,
             List<PlanWorker> workers) {
         Placement placement = before;
         StringBuilder steps = new StringBuilder("\n" + before.assignments());
-        for (int step = 0; step < maxPlans; step++) {
-            Placement next = adopted(plan(placement, models, serving(placement, workers)));
+        Plan plan = null;
+        for (int step = 0; step < (strict ? MAX_PLANS : MAX_PLANS + 1); step++) {
+            PlanInput input = new PlanInput(serving(placement, workers), models, placement, KV, 64);
+            plan = strict || plan == null ? Plan.next(input) : plan.advance(input);
+            Placement next = adopted(plan);
             if (next.assignments().equals(placement.assignments())) {
                 return placement;
             }
@@ -147,7 +157,7 @@ class PlannerConvergenceTest {
                         .toList();
         Plan without = plan(whole, List.of(model), left);
         assertThat(without.shortfalls()).isEmpty();
-        Placement repaired = converge("the remaining pool", MAX_PLANS, whole, List.of(model), left);
+        Placement repaired = converge("the remaining pool", true, whole, List.of(model), left);
         assertThat(repaired.assignments()).containsOnlyKeys("a", "c");
     }
 }
