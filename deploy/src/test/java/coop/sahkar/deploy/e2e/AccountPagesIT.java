@@ -140,7 +140,7 @@ class AccountPagesIT extends InBrowser {
 
             emil.open("/");
             assertThat(page.getByText("Ours").textContent()).contains("<b>Ours</b>");
-            page.getByText("Create an account").click();
+            page.getByText("Get a free key").click();
             signUp(page, "emil");
             page.locator("#api-key").waitFor();
             page.locator("header").getByText("Account").click();

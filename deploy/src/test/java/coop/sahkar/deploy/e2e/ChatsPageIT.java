@@ -60,7 +60,7 @@ class ChatsPageIT extends InBrowser {
             Page page = ila.page();
             ila.open("/");
             Locator summary = page.locator(".served-by summary");
-            Locator field = page.locator(".served-by input");
+            Locator field = page.locator(".served-by input[type=text]");
             summary.click();
             field.fill("asha, bela");
             page.getByText("the coordinator still sees it").waitFor();
@@ -76,6 +76,9 @@ class ChatsPageIT extends InBrowser {
                     .as("a typo must not allow every worker")
                     .contains("\"served_by\":[]");
             field.clear();
+            page.getByLabel("Members’ machines").check();
+            assertThat(requestBody(ila)).contains("\"served_by\":[\"@members\"]");
+            page.getByLabel("Members’ machines").uncheck();
             assertThat(requestBody(ila)).doesNotContain("served_by");
 
             field.fill("asha, bela");

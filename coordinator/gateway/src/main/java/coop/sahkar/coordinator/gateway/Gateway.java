@@ -72,6 +72,7 @@ import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.gateway.responses.ResponsesService;
 import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
 import coop.sahkar.coordinator.operator.OperatorTools;
+import coop.sahkar.governance.PoolProfile;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.v1.RelayGrpc;
@@ -91,6 +92,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -398,15 +400,17 @@ public final class Gateway implements AutoCloseable {
                                 metrics.scrape()));
 
         BrowserPages browser = new BrowserPages();
+        Supplier<PoolProfile> profile =
+                () -> pool.accessControl().accounts().policy().access().profile();
         mount(
                 builder,
                 "/",
                 (context, _) ->
                         BrowserPages.acceptsHtml(context)
-                                ? browser.page(context)
+                                ? browser.page(context, profile.get())
                                 : pages.welcome());
         for (String path : BrowserPages.PAGE_PATHS) {
-            mount(builder, path, (context, _) -> browser.page(context));
+            mount(builder, path, (context, _) -> browser.page(context, profile.get()));
         }
         mount(builder, BrowserPages.ASSET_PATH, (context, _) -> browser.file(context));
         builder.serviceUnder("/", (context, _) -> HttpAccessInterceptor.notFound(context));

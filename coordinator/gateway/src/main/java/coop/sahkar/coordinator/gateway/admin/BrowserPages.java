@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.page.PageFiles;
 import coop.sahkar.coordinator.gateway.page.PageFiles.PageFile;
+import coop.sahkar.governance.PoolProfile;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -41,7 +42,15 @@ public final class BrowserPages {
 
     private static final String CACHE_FOREVER = "public, max-age=31536000, immutable";
 
+    private static final String DEFAULT_TITLE = "Sahkar";
+    private static final String DEFAULT_DESCRIPTION =
+            "Language models on computers that people lend.";
+
     private @Nullable PageFiles loaded;
+    private @Nullable Shell shell;
+
+    /** The compressed HTML page for a profile. */
+    private record Shell(PoolProfile profile, PageFile file) {}
 
     /** Loads the assets lazily, since most coordinators only serve API clients. */
     private synchronized PageFiles files() {
@@ -53,6 +62,18 @@ public final class BrowserPages {
         return cached;
     }
 
+    private synchronized PageFile shell(PoolProfile profile) {
+        Shell cached = shell;
+        if (cached == null || !cached.profile().equals(profile)) {
+            String title = profile.name().isEmpty() ? DEFAULT_TITLE : profile.name();
+            String description =
+                    profile.description().isEmpty() ? DEFAULT_DESCRIPTION : profile.description();
+            cached = new Shell(profile, files().shell(title, description));
+            shell = cached;
+        }
+        return cached.file();
+    }
+
     /** Returns whether the request comes from a browser rather than an API client. */
     public static boolean acceptsHtml(ServiceRequestContext context) {
         String accepted = context.request().headers().get(HttpHeaderNames.ACCEPT, "");
@@ -60,8 +81,8 @@ public final class BrowserPages {
     }
 
     /** Serves the single-page shell, which selects its view from the URL. */
-    public HttpResponse page(ServiceRequestContext context) {
-        return response(context, files().shell(), "no-cache");
+    public HttpResponse page(ServiceRequestContext context, PoolProfile profile) {
+        return response(context, shell(profile), "no-cache");
     }
 
     /**

@@ -41,6 +41,16 @@ public final class PageFiles {
     private static final String PRELOAD_LINK =
             "<link rel=\"modulepreload\" href=\"page/" + DIGEST_PLACEHOLDER + "/%s\" />";
 
+    private static final String PREVIEW_PLACEHOLDER = "<!-- preview -->";
+
+    /** The title, and what forums and chat apps show for a link. */
+    private static final String PREVIEW =
+"""
+<title>%1$s</title>
+<meta property="og:title" content="%1$s" />
+<meta name="description" property="og:description" content="%2$s" />
+""";
+
     private static final int DIGEST_BYTES = 8;
 
     private static final String[] APP_FILES = {
@@ -92,8 +102,10 @@ public final class PageFiles {
         "machines.js",
         "members.js",
         "models.js",
+        "moderation.js",
         "motion.js",
         "operate.js",
+        "people.js",
         "policy.js",
         "pool.js",
         "proposal.js",
@@ -119,7 +131,7 @@ public final class PageFiles {
 
     private final Map<String, PageFile> files;
     private final String digest;
-    private final PageFile shell;
+    private final String shell;
 
     /** A file in a WebJar and the name under which it is served. */
     private record WebJarFile(String name, String group, String jar, String path) {}
@@ -131,7 +143,7 @@ public final class PageFiles {
      */
     public record PageFile(String type, HttpData plain, HttpData gzipped) {}
 
-    private PageFiles(Map<String, PageFile> files, String digest, PageFile shell) {
+    private PageFiles(Map<String, PageFile> files, String digest, String shell) {
         this.files = files;
         this.digest = digest;
         this.shell = shell;
@@ -159,12 +171,19 @@ public final class PageFiles {
                         .replace(DIGEST_PLACEHOLDER, digest);
         Map<String, PageFile> files = new LinkedHashMap<>();
         all.forEach((name, bytes) -> files.put(name, file(name, bytes)));
-        return new PageFiles(files, digest, file(SHELL, shell.getBytes(StandardCharsets.UTF_8)));
+        return new PageFiles(files, digest, shell);
     }
 
-    /** Returns the HTML page. */
-    public PageFile shell() {
-        return shell;
+    /** Returns the HTML page with this title and description, which may be any text. */
+    public PageFile shell(String title, String description) {
+        String preview = PREVIEW.formatted(escape(title), escape(description));
+        return file(
+                SHELL,
+                shell.replace(PREVIEW_PLACEHOLDER, preview).getBytes(StandardCharsets.UTF_8));
+    }
+
+    private static String escape(String text) {
+        return text.replace("&", "&amp;").replace("<", "&lt;").replace("\"", "&quot;");
     }
 
     /** Returns the digest of all files, which is part of their URLs. */

@@ -166,6 +166,7 @@ public final class PoolSummary {
         fields.put("block_count", model.getBlockCount());
         fields.put("holders", coverageRuns(deltas));
         fields.put("explanation", model.getExplanation());
+        fields.put("needs_anyone", model.getNeedsAnyone());
         fields.put("withdrawn_at", model.getGoneAtMillis() / 1_000);
         return fields;
     }

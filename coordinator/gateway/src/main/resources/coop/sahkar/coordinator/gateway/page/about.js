@@ -1,21 +1,33 @@
-// The pool's name, description and contact, and how a visitor gets an account.
+// What a pool says about itself: its profile, totals, notice and terms, and how to get an account.
 
 import { getJson } from "./api.js";
-import { bidiIsolate, t } from "./i18n.js";
+import { Figures } from "./controls.js";
+import { formatBytes, formatNumber, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 
 /**
- * The operator writes the first three fields, so they are only ever rendered as text.
+ * The operator writes the first five fields, so they are only ever rendered as text.
  * @typedef {object} About
  * @property {string | null} name
  * @property {string | null} description
  * @property {string | null} contact
+ * @property {string | null} [terms]
+ * @property {string | null} [notice]
  * @property {string} base_url
  * @property {string | null} [ca_certificate]
  * @property {boolean} [home]
  * @property {boolean} open_signup
  * @property {boolean} key_required
+ * @property {boolean} [lockdown]
+ * @property {boolean} [guests_serve] whether guests' machines serve visitors and guests by default
+ * @property {number} [guest_idle_days] 0 if guests' accounts never expire
+ * @property {number} [guest_machines] the machines that a guest may add
  */
+
+const POLL_MILLIS = 60_000;
+
+/** A web or e-mail address, without the punctuation of the sentence around it. */
+const ADDRESS = /(https?:\/\/[^\s<>"]*[\w/]|[\w.+-]+@[\w-]+(?:\.[\w-]+)+)/;
 
 /** @type {About} */
 const UNKNOWN = {
@@ -27,7 +39,7 @@ const UNKNOWN = {
   key_required: false,
 };
 
-/** Loads `/v1/about`, again whenever the policy was edited. Null until the first response. */
+/** Loads `/v1/about`, again every minute and after an edit. Null until the first response. */
 export function useAbout() {
   const [about, setAbout] = useState(/** @type {About | null} */ (null));
   useEffect(() => {
@@ -35,7 +47,11 @@ export function useAbout() {
       getJson("v1/about").then(setAbout, () => setAbout((known) => known ?? UNKNOWN));
     refresh();
     addEventListener("sahkar-policy-changed", refresh);
-    return () => removeEventListener("sahkar-policy-changed", refresh);
+    const timer = setInterval(() => document.hidden || refresh(), POLL_MILLIS);
+    return () => {
+      clearInterval(timer);
+      removeEventListener("sahkar-policy-changed", refresh);
+    };
   }, []);
   return about;
 }
@@ -48,6 +64,28 @@ export function apiBaseUrl(about) {
   return `${(local ? UNKNOWN : about).base_url.replace(/(\/v1)?\/?$/, "")}/v1`;
 }
 
+/** Renders an operator's text, with its web and e-mail addresses as links. @param {string} text */
+function renderLinked(text) {
+  const link = (/** @type {string} */ address) =>
+    h(
+      "a",
+      { href: /^https?:/.test(address) ? address : `mailto:${address}`, rel: "noreferrer" },
+      address,
+    );
+  return h(
+    "bdi",
+    {},
+    text.split(ADDRESS).map((part, index) => (index % 2 === 1 ? link(part) : part)),
+  );
+}
+
+/** @param {{ about: About | null }} props */
+export function Contact({ about }) {
+  return about?.contact
+    ? h("p", { class: "muted" }, t("contact"), " ", renderLinked(about.contact))
+    : null;
+}
+
 /** @param {{ about: About | null }} props */
 export function AboutPool({ about }) {
   if (!about?.description && !about?.contact) {
@@ -57,8 +95,7 @@ export function AboutPool({ about }) {
     "div",
     { class: "about" },
     about.description && h("p", { dir: "auto" }, about.description),
-    about.contact &&
-      h("p", { class: "muted" }, t("contact", { contact: bidiIsolate(about.contact) })),
+    h(Contact, { about }),
   );
 }
 
@@ -70,9 +107,7 @@ export function HowToJoin({ about }) {
   return h(
     "p",
     {},
-    about?.contact
-      ? t("askContactForLink", { contact: bidiIsolate(about.contact) })
-      : t("askForLink"),
+    about?.contact ? [t("askContactForLink"), " ", renderLinked(about.contact)] : t("askForLink"),
   );
 }
 
@@ -92,4 +127,77 @@ export function AccountRequired({ about, reason }) {
       t("keyEnter"),
     ),
   );
+}
+
+/**
+ * Shown on every page: the operators' notice, a lockdown, and the user's own suspension.
+ * @param {{ about: About | null, account: import("./governance.js").Account | null }} props
+ */
+export function Notices({ about, account }) {
+  if (!about?.notice && !about?.lockdown && !account?.suspension) {
+    return null;
+  }
+  return h(
+    "aside",
+    { class: "notices", "aria-label": t("notice") },
+    about?.notice &&
+      h(
+        "p",
+        { class: "notice" },
+        h("strong", {}, t("noticeFrom")),
+        " ",
+        renderLinked(about.notice),
+      ),
+    about?.lockdown && h("p", { class: "notice" }, t("lockdownNotice")),
+    account?.suspension &&
+      h(
+        "div",
+        { class: "error suspension", role: "alert" },
+        h("p", {}, h("strong", {}, t("youAreSuspended")), " ", h("bdi", {}, account.suspension)),
+        h(Contact, { about }),
+      ),
+  );
+}
+
+/** For users whose requests may reach guests' machines. */
+export function PublicWarning() {
+  return h("p", { class: "caution public-warning" }, t("publicWarning"));
+}
+
+/** @param {{ about: About | null }} props */
+export function Terms({ about }) {
+  return about?.terms ? h("p", { class: "terms" }, renderLinked(about.terms)) : null;
+}
+
+/** @param {{ pool: import("./pool.js").Pool, brief?: boolean }} props `brief` leaves out the queue */
+export function AtAGlance({ pool, brief = false }) {
+  const ready = pool.models.filter((model) => model.ready || model.state === "on_demand").length;
+  const tokens = pool.day.reduce((sum, bucket) => sum + bucket[1], 0);
+  const queue = [
+    [t("figureRunning"), formatNumber(pool.running)],
+    [t("figureWaiting"), formatNumber(pool.waiting)],
+  ];
+  return h(Figures, {
+    figures: [
+      [t("figureMachines"), formatNumber(pool.machines.present)],
+      [t("figureMemory"), formatBytes(pool.machines.lent_bytes)],
+      [t("figureModels"), t("countOf", { count: ready, total: pool.models.length })],
+      ...(brief ? [] : queue),
+      [t("figureTokens"), formatNumber(tokens, { notation: "compact" })],
+    ],
+  });
+}
+
+/**
+ * A model's explanation, without the sentences that tell the pool's members to run a command.
+ * @param {string} explanation
+ * @param {import("./governance.js").Account | null} account
+ */
+export function explanationFor(explanation, account) {
+  return account?.account && account.role !== "guest"
+    ? explanation
+    : explanation
+        .split(/(?<=\.) (?=[A-Z])/)
+        .filter((sentence) => !sentence.includes('"sahkar '))
+        .join(" ");
 }

@@ -1,6 +1,6 @@
 // The page for the user's own account: usage, API keys, devices, machines and example requests.
 
-import { AccountRequired } from "./about.js";
+import { AccountRequired, Terms } from "./about.js";
 import { sendJson, signOut } from "./api.js";
 import { Copyable, Figures, section, Table } from "./controls.js";
 import { Devices } from "./devices.js";
@@ -11,7 +11,7 @@ import { LendMachine } from "./join.js";
 import { describeCreator } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { hasMemberRole } from "./membership.js";
-import { RecoveryCode, RecoveryReminder, StorageWarning } from "./recovery.js";
+import { GuestRecoveryCode, RecoveryCode, RecoveryReminder, StorageWarning } from "./recovery.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
 import { describeServedBy, ServedByInput, servedByField } from "./served-by.js";
@@ -194,12 +194,37 @@ function OwnMachines({ about, lends }) {
   );
 }
 
+/** @param {{ about: import("./about.js").About | null }} props */
+function DeleteAccount({ about }) {
+  const action = useAction();
+  return section(
+    "delete-account",
+    t("deleteAccount"),
+    h(
+      "p",
+      {},
+      t("deleteAccountIntro"),
+      about?.guest_idle_days ? ` ${t("guestExpiry", { days: about.guest_idle_days })}` : null,
+    ),
+    h(ConfirmButton, {
+      label: t("deleteMyAccount"),
+      name: t("deleteMyAccount"),
+      warning: t("deleteAccountWarning"),
+      disabled: action.busy,
+      onConfirm: () => action.run(() => sendJson("DELETE", "v1/account").then(signOut)),
+    }),
+    action.error,
+  );
+}
+
 /**
  * @param {{ about: import("./about.js").About | null,
  *     account: import("./governance.js").Account | null,
- *     membership: import("./membership.js").Membership | null }} props
+ *     membership: import("./membership.js").Membership | null, reloadAccount: () => void }} props
  */
-export function AccountPage({ about, account, membership }) {
+export function AccountPage({ about, account, membership, reloadAccount }) {
+  const [agentKeys, setAgentKeys] = useState(0);
+  const guest = account?.role === "guest";
   return h(
     "main",
     { id: "content", class: "page", key: account?.account },
@@ -208,17 +233,37 @@ export function AccountPage({ about, account, membership }) {
       ? [
           h(AccountStatus, { account, membership, promptKey: "accountNeedsKey" }),
           h(RecoveryReminder, { membership, href: "#recovery" }),
-          h(Usage, {}),
-          (hasMemberRole(account) || account.role === "guest") && [
-            h(Given, { name: account.account }),
-            h(OwnKeys, { revision: JSON.stringify(membership?.member.device_details) ?? "" }),
-            h(StorageWarning, {}),
-            membership && h(RecoveryCode, { membership }),
-            membership && h(Devices, { membership }),
-            h(OwnMachines, { about, lends: account.lends }),
+          // A suspended account can read none of this.
+          !account.suspension && [
+            h(Usage, { limits: account.limits }),
+            (hasMemberRole(account) || guest) && [
+              h(Given, { name: account.account }),
+              h(OwnKeys, {
+                revision: JSON.stringify([membership?.member.device_details, agentKeys]),
+              }),
+              h(StorageWarning, {}),
+              guest &&
+                about &&
+                h(GuestRecoveryCode, {
+                  name: account.account,
+                  baseUrl: about.base_url,
+                  exists: account.has_recovery_code,
+                  onCreated: reloadAccount,
+                }),
+              membership && h(RecoveryCode, { membership }),
+              membership && h(Devices, { membership }),
+              h(OwnMachines, { about, lends: account.lends }),
+            ],
+            about &&
+              h(Snippets, {
+                about,
+                guestsServe: account.guests_serve,
+                onKeyCreated: () => setAgentKeys((count) => count + 1),
+              }),
+            account.invites && h(Invitations, { operator: account.role === "operator" }),
+            guest && h(DeleteAccount, { about }),
           ],
-          about && h(Snippets, { about }),
-          account.invites && h(Invitations, {}),
+          about?.terms && section("terms", t("terms"), h(Terms, { about })),
         ]
       : h(AccountRequired, { about, reason: "accountNeedsKey" }),
   );

@@ -1,6 +1,6 @@
 // Entry point: the page header, routing, and the subscription to pool state.
 
-import { useAbout } from "./about.js";
+import { Notices, useAbout } from "./about.js";
 import { ApiError, getApiKey, getJson, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
@@ -202,6 +202,12 @@ function App() {
     }
   }, [adopted.map((proposal) => proposal.id).join()]);
   useEffect(() => {
+    // An operator may have suspended the account, or changed its limits.
+    if (account) {
+      reloadAccount();
+    }
+  }, [page]);
+  useEffect(() => {
     const onPopState = () => setPage(currentPage());
     addEventListener("popstate", onPopState);
     addEventListener("click", followLink);
@@ -259,16 +265,20 @@ function App() {
       ),
     ),
     unreachable && h("p", { class: "error offline", role: "status" }, t("coordinatorOffline")),
+    h(Notices, { about, account }),
     membership && h(ReplacementWarning, { membership }),
     page !== "invite" && !addsDevice && h(SignInPrompt, { about }),
-    h(ChatPage, { about, hidden: page !== "chat" }),
-    page === "pool" && h(PoolPage, { about, pool }),
+    h(ChatPage, { about, account: loadedAccount, hidden: page !== "chat" }),
+    page === "pool" && h(PoolPage, { about, account, pool }),
     page === "join" && loaded && h(JoinPage, { about, account }),
     addsDevice && h(DeviceLinkPage, { key: fragment, fragment, account, onClose: close }),
-    page === "account" && !addsDevice && loaded && h(AccountPage, { about, account, membership }),
+    page === "account" &&
+      !addsDevice &&
+      loaded &&
+      h(AccountPage, { about, account, membership, reloadAccount }),
     h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
-    page === "together" && h(GovernancePage, { account, membership, proposals }),
-    page === "operate" && h(OperatePage, { account, membership, pool }),
+    page === "together" && h(GovernancePage, { about, account, membership, proposals }),
+    page === "operate" && h(OperatePage, { about, account, membership, pool }),
   ];
 }
 

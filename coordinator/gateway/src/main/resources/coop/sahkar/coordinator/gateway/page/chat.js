@@ -1,6 +1,13 @@
 // The chat page.
 
-import { AboutPool, AccountRequired } from "./about.js";
+import {
+  AboutPool,
+  AccountRequired,
+  AtAGlance,
+  Contact,
+  explanationFor,
+  PublicWarning,
+} from "./about.js";
 import { ApiError, getApiKey, getJson } from "./api.js";
 import { Absences } from "./capacity.js";
 import { activeRequests, chats, newId } from "./chats.js";
@@ -11,13 +18,14 @@ import { h, useEffect, useLayoutEffect, useMemo, useRef, useState } from "./lib.
 import { ChatMessage } from "./message.js";
 import { useFetch } from "./requests.js";
 import { defaultSampling, SamplingSettings } from "./sampling.js";
-import { ServedBySetting } from "./served-by.js";
+import { allowsAnyone, ServedBySetting, useServedBy } from "./served-by.js";
 import { ChatList } from "./sidebar.js";
 
 /** @typedef {import("./chats.js").Chat} Chat */
 /** @typedef {{ id: string, name: string, state: string, encoder?: boolean, vision?: boolean,
  *     load_percent?: number, explanation?: string, sampling?: Record<string, number>,
- *     defaults?: Record<string, number> }} Model */
+ *     defaults?: Record<string, number>, needs_anyone?: boolean }} Model */
+/** @typedef {import("./governance.js").Account} Account */
 
 const POLL_MILLIS = 15_000;
 const RETRY_MILLIS = 3_000;
@@ -162,18 +170,49 @@ function useAutoScroll(content, id, hidden) {
 }
 
 /**
+ * What an open pool offers to a visitor.
+ * @param {{ about: import("./about.js").About, totals: boolean }} props whether to load the totals
+ */
+function OpenPoolIntro({ about, totals }) {
+  const pool = useFetch(totals ? "v1/pool" : "", POLL_MILLIS).value;
+  return h(
+    "div",
+    { class: "open-pool" },
+    h("h1", {}, t("welcomeTo", { pool: bidiIsolate(about.name || "Sahkar") })),
+    about.description && h("p", { class: "lead", dir: "auto" }, about.description),
+    h("p", {}, t("openPoolIntro")),
+    h(
+      "p",
+      { class: "offers" },
+      !about.lockdown && h("a", { class: "button primary", href: "invite" }, t("getFreeKey")),
+      !about.lockdown &&
+        about.guest_machines !== 0 &&
+        h("a", { class: "button", href: "join" }, t("lendGpu")),
+      h(
+        "button",
+        { type: "button", onClick: () => dispatchEvent(new Event("sahkar-key-required")) },
+        t("keyEnter"),
+      ),
+    ),
+    pool && h(AtAGlance, { pool, brief: true }),
+    h(Contact, { about }),
+  );
+}
+
+/**
  * The introduction shown before the first message: the pool, prompts to try, and who can read the
  * chat.
- * @param {{ about: import("./about.js").About | null, ready: boolean,
+ * @param {{ about: import("./about.js").About | null, ready: boolean, hidden: boolean,
  *     onSend: (text: string) => void }} props
  */
-function Welcome({ about, ready, onSend }) {
+function Welcome({ about, ready, hidden, onSend }) {
   const local = ["localhost", "127.0.0.1", "[::1]"].includes(location.hostname);
   return h(
     "div",
     { class: "welcome" },
-    h("h1", {}, t("welcome")),
-    h(AboutPool, { about }),
+    about?.open_signup && !getApiKey()
+      ? h(OpenPoolIntro, { about, totals: !hidden })
+      : [h("h1", {}, t("welcome")), h(AboutPool, { about })],
     ready &&
       h(
         "div",
@@ -204,7 +243,10 @@ function Welcome({ about, ready, onSend }) {
 }
 
 /** @param {{ about: import("./about.js").About }} props */
-function MembersOnly({ about }) {
+function KeyRequired({ about }) {
+  if (about.open_signup) {
+    return h("div", { class: "welcome" }, h(OpenPoolIntro, { about, totals: false }));
+  }
   return h(
     "div",
     { class: "welcome" },
@@ -215,14 +257,15 @@ function MembersOnly({ about }) {
 }
 
 /** The model's name, with its state unless it is ready. @param {Model} model */
-function describeModel({ id, state, load_percent = 0 }) {
+function describeModel({ id, state, load_percent = 0, needs_anyone }) {
   const states = /** @type {Record<string, string>} */ ({
     on_demand: t("model_on_demand"),
     loading: t("model_loading", { percent: formatPercent(load_percent, 100) }),
     unavailable: t("model_unavailable"),
     gone: t("modelGone"),
   });
-  return states[state] ? `${id} (${states[state]})` : id;
+  const notes = [states[state], needs_anyone && t("needsAnyone")].filter(Boolean);
+  return notes.length > 0 ? `${id} (${notes.join(", ")})` : id;
 }
 
 /** @param {{ models: Model[], model: string, onChange: (chat: Partial<Chat>) => void }} props */
@@ -249,8 +292,11 @@ function ModelPicker({ models, model, onChange }) {
       );
 }
 
-/** @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void }} props */
-function ChatSettings({ models, model, chat, onChange }) {
+/**
+ * @param {{ models: Model[], model: string, chat: Chat, onChange: (chat: Partial<Chat>) => void,
+ *     children?: import("./lib.js").Children }} props
+ */
+function ChatSettings({ models, model, chat, onChange, children }) {
   return h(
     "div",
     { class: "chat-settings" },
@@ -281,7 +327,7 @@ function ChatSettings({ models, model, chat, onChange }) {
       }),
     ),
     h(SamplingSettings, { defaults: shownSampling(models, model) }),
-    h(ServedBySetting, {}),
+    children,
   );
 }
 
@@ -296,9 +342,9 @@ function shownSampling(models, id) {
 
 /**
  * Why the chat's model cannot answer, as far as this user may see it.
- * @param {{ models: Model[], model: string }} props
+ * @param {{ models: Model[], model: string, account: Account | null }} props
  */
-function Outage({ models, model }) {
+function Outage({ models, model, account }) {
   /** @type {import("./pool.js").Pool | null} */
   const pool = useFetch("v1/pool", POLL_MILLIS).value;
   const explanation = models.find((candidate) => candidate.id === model)?.explanation;
@@ -312,7 +358,7 @@ function Outage({ models, model }) {
     ),
     explanation && [
       pool && h(Absences, { machines: pool.absent }),
-      h("p", { lang: "en" }, explanation),
+      h("p", { lang: "en" }, explanationFor(explanation, account)),
     ],
   );
 }
@@ -322,13 +368,23 @@ function newChat() {
   return { id: newId(), title: "", model: "", system: "", changed: Date.now(), messages: [] };
 }
 
-/** @param {{ about: import("./about.js").About | null, hidden: boolean }} props */
-export function ChatPage({ about, hidden }) {
+/**
+ * @param {{ about: import("./about.js").About | null, account: Account | null | undefined,
+ *     hidden: boolean }} props `account` is undefined while it loads
+ */
+export function ChatPage({ about, account, hidden }) {
   const [, setRevision] = useState(0);
   const [draft, setDraft] = useState(newChat);
   const [selectedId, selectChat] = useSelectedChat();
-  const locked = about?.key_required === true && !getApiKey();
-  const { models, unreachable } = useModels(about !== null && !locked && !hidden);
+  const locked = about !== null && (about.key_required || about.lockdown === true) && !getApiKey();
+  const [servedBy, setServedBy] = useServedBy();
+  const anyone = allowsAnyone(
+    servedBy,
+    (account === null ? about : account)?.guests_serve === true,
+  );
+  const { models, unreachable } = useModels(
+    about !== null && account !== undefined && !account?.suspension && !locked && !hidden,
+  );
   useEffect(() => {
     const listener = () => setRevision((count) => count + 1);
     chats.listeners.add(listener);
@@ -402,11 +458,16 @@ export function ChatPage({ about, hidden }) {
       { id: hidden ? undefined : "content" },
       !locked && models && h(ModelPicker, { models, model, onChange: updateChat }),
       locked
-        ? h(MembersOnly, { about })
+        ? h(KeyRequired, { about })
         : chat.messages.length === 0
-          ? h(Welcome, { about, ready, onSend: sendMessage })
+          ? h(Welcome, { about, ready, hidden, onSend: sendMessage })
           : h("h1", { class: "visually-hidden", dir: "auto" }, chat.title || t("untitled")),
-      !locked && h(ChatSettings, { models: chatModels, model, chat, onChange: updateChat }),
+      !locked &&
+        h(
+          ChatSettings,
+          { models: chatModels, model, chat, onChange: updateChat },
+          h(ServedBySetting, { value: servedBy, onChange: setServedBy }),
+        ),
       hiddenCount > 0 &&
         h(
           "button",
@@ -457,7 +518,15 @@ export function ChatPage({ about, hidden }) {
             `↓ ${t("jumpToLatest")}`,
           ),
         unreachable && h("p", { class: "error", role: "status" }, t("coordinatorOffline")),
-        !unreachable && !locked && models && !ready && h(Outage, { models, model }),
+        !unreachable &&
+          !locked &&
+          models &&
+          !ready &&
+          h(Outage, { models, model, account: account ?? null }),
+        !locked && anyone && h(PublicWarning, {}),
+        !anyone &&
+          chatModels.some((candidate) => candidate.id === model && candidate.needs_anyone) &&
+          h("p", { class: "caution" }, t("needsAnyoneHint")),
         h(Composer, {
           busy: activeRequest !== undefined,
           ready,

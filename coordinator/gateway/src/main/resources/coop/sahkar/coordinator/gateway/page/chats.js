@@ -15,6 +15,9 @@ import { awaitRequest, openDatabase } from "./database.js";
  * @property {string[]} [images] the images of a user message, as data URLs
  * @property {string} [thought] the model's reasoning
  * @property {string} [model] the name of the model that generated the response
+ * @property {string} [responseId] the completion's id, with which it is reported
+ * @property {number} [startedAt] Unix time in milliseconds
+ * @property {boolean} [guests] whether a guest's machine took part
  * @property {Stage[]} [route] the stages that generate the response
  * @property {{ machine: string, heir: string, first: number }[]} [lost] machines that were replaced
  *     during generation, each with its replacement (`heir`) and the replacement's first layer

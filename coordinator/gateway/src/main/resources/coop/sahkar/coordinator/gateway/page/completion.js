@@ -81,6 +81,10 @@ class ResponseStream {
     const choice = event.choices?.[0];
     const delta = choice?.delta ?? {};
     const { message } = this;
+    if (choice && !message.responseId) {
+      message.responseId = event.id;
+      message.startedAt = Date.now();
+    }
     if (choice && event.model) {
       message.model = event.model.replace(/@.*/, "");
     }
@@ -124,6 +128,7 @@ class ResponseStream {
       const lost = replacedMachines(this.message.route ?? [], route);
       this.message.lost = [...(this.message.lost ?? []), ...lost];
       this.message.route = route;
+      this.message.guests = this.message.guests || event.guest_workers === true;
       this.setStatus(this.message.text ? "" : t("awaitingFirstToken"));
       this.flush(true);
     }

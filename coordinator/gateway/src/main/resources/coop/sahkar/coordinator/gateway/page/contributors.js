@@ -88,6 +88,7 @@ export function Contributors({ account }) {
   const [first, setFirst] = useState(0);
   const [name, setName] = useState("");
   const ownAccount = account?.account ?? "";
+  const guest = account?.role === "guest";
   useEffect(() => setName(""), [ownAccount]);
   const ledger = useFetch(`v1/ledger?givers=true&first=${first}&count=${PAGE_SIZE}`);
   /** @type {Balance[]} */
@@ -100,7 +101,11 @@ export function Contributors({ account }) {
     ledger.error,
     ledger.value && contributors.length === 0 && h("p", { class: "muted" }, t("noContributors")),
     contributors.length > 0 &&
-      h("p", { class: "muted" }, t(ownAccount ? "contributorsList" : "contributorsAnonymized")),
+      h(
+        "p",
+        { class: "muted" },
+        t(ownAccount && !guest ? "contributorsList" : "contributorsAnonymized"),
+      ),
     h(
       "ul",
       { class: "contributors" },
@@ -118,23 +123,24 @@ export function Contributors({ account }) {
       h(Pagination, { page: ledger.value, pageSize: PAGE_SIZE, onNavigate: setFirst }),
     ownAccount && [
       h("h2", {}, t("statement")),
-      h(
-        "form",
-        {
-          class: "fields",
-          onSubmit: (/** @type {any} */ event) => {
-            event.preventDefault();
-            setName(event.target.elements.account.value.trim());
-          },
-        },
+      !guest &&
         h(
-          "label",
-          {},
-          t("account"),
-          h("input", { name: "account", defaultValue: ownAccount, key: ownAccount }),
+          "form",
+          {
+            class: "fields",
+            onSubmit: (/** @type {any} */ event) => {
+              event.preventDefault();
+              setName(event.target.elements.account.value.trim());
+            },
+          },
+          h(
+            "label",
+            {},
+            t("account"),
+            h("input", { name: "account", defaultValue: ownAccount, key: ownAccount }),
+          ),
+          h("button", {}, t("show")),
         ),
-        h("button", {}, t("show")),
-      ),
       h(AccountStatement, { name: name || ownAccount, key: name || ownAccount }),
     ],
   );

@@ -1,5 +1,6 @@
 // The governance page: proposals, the pool's policy, members, the public record, and contributors.
 
+import { Contact } from "./about.js";
 import { sendJson, signOut } from "./api.js";
 import { Contributors } from "./contributors.js";
 import { bidiIsolate, formatNumber, t } from "./i18n.js";
@@ -21,6 +22,10 @@ import { Tabs, useSection } from "./tabs.js";
  * @property {boolean} votes whether the account may vote
  * @property {boolean} lends whether the account may create install commands
  * @property {boolean} invites whether the account may create invitations
+ * @property {string | null} suspension the reason
+ * @property {boolean} guests_serve whether its requests may reach guests' machines
+ * @property {Record<string, number | null>} limits
+ * @property {boolean} has_recovery_code for guests
  */
 
 const SECTIONS = /** @type {const} */ (["votes", "rules", "members", "record"]);
@@ -55,7 +60,7 @@ export function AccountStatus({ account, membership, promptKey }) {
     h(ConfirmButton, {
       label: t("keyRemove"),
       name: t("keyRemove"),
-      warning: signOutWarning(membership),
+      warning: signOutWarning(account, membership),
       disabled: false,
       onConfirm: signOut,
     }),
@@ -108,17 +113,20 @@ function PolicySummary({ settings }) {
 }
 
 /**
- * @param {{ account: Account | null, membership: import("./membership.js").Membership | null,
+ * @param {{ about: import("./about.js").About | null, account: Account | null,
+ *     membership: import("./membership.js").Membership | null,
  *     proposals: ReturnType<typeof useFetch> }} props
  */
-export function GovernancePage({ account, membership, proposals }) {
+export function GovernancePage({ about, account, membership, proposals }) {
   const action = useAction();
   const [selected, select] = useSection(SECTIONS);
   /** @type {import("./proposal.js").ProposalData[]} */
   const allProposals = proposals.value?.data ?? [];
   const open = allProposals.filter((proposal) => proposal.outcome === "open");
   const decided = allProposals.filter((proposal) => proposal.outcome !== "open");
-  const signedIn = Boolean(account?.account);
+  const guest = account?.role === "guest";
+  // Guests see what visitors see.
+  const signedIn = Boolean(account?.account) && !guest;
   const openIds = open.map((proposal) => proposal.id).join();
   // A proposal that closes may have changed the policy or the members.
   const policy = useFetch("v1/policy/settings", 0, openIds);
@@ -187,6 +195,7 @@ export function GovernancePage({ account, membership, proposals }) {
       h(Contributors, { account }),
     ],
     record: h(PublicRecord, {
+      guest,
       signedIn,
       revision: open.map(({ id, yes, no }) => [id, yes, no]).join(),
       propose: mayPropose ? propose : null,
@@ -199,6 +208,7 @@ export function GovernancePage({ account, membership, proposals }) {
     h("p", { class: "lead" }, t("governanceIntro")),
     h(AccountStatus, { account, membership, promptKey: "keyToVote" }),
     h(RecoveryReminder, { membership, href: "account" }),
+    guest && [h("p", {}, t("guestNote")), h(Contact, { about })],
     member && !mayPropose && h("p", {}, t(member.own_key ? "candidateNote" : "issuedKeyNote")),
     h(Tabs, { page: "together", selected, onSelect: select, content }),
   );

@@ -10,6 +10,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
 /**
  * @typedef {object} Invitation
  * @property {string} id
+ * @property {string} role
  * @property {string | null} created_by null if it was created on the coordinator's machine
  * @property {number} expires_at
  * @property {number} uses_left
@@ -19,6 +20,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
 /** @typedef {{ id: string, link: string, expires_at: number, qr: string[] }} NewInvitation */
 
 const POLL_MILLIS = 15_000;
+const ROLES = /** @type {const} */ (["member", "guest"]);
 
 /** @param {{ invitation: NewInvitation }} props */
 function NewLink({ invitation }) {
@@ -49,15 +51,16 @@ function countField(name, label, defaultValue) {
   );
 }
 
-export function Invitations() {
+/** @param {{ operator: boolean }} props only operators invite guests */
+export function Invitations({ operator }) {
   const list = useFetch("v1/invitations", POLL_MILLIS);
   const action = useAction();
   const [latest, setLatest] = useState(/** @type {NewInvitation | null} */ (null));
   const create = (/** @type {any} */ event) => {
     event.preventDefault();
-    const { days, uses } = event.target.elements;
+    const { days, uses, role } = event.target.elements;
     action.run(async () => {
-      const request = { days: days.valueAsNumber, uses: uses.valueAsNumber };
+      const request = { days: days.valueAsNumber, uses: uses.valueAsNumber, role: role?.value };
       setLatest(await sendJson("POST", "v1/invitations", request));
       list.reload();
     });
@@ -79,6 +82,19 @@ export function Invitations() {
       { class: "fields", onSubmit: create },
       countField("days", t("invitationDays"), 7),
       countField("uses", t("invitationUses"), 1),
+      operator &&
+        h(
+          "label",
+          {},
+          t("invitationRole"),
+          h(
+            "select",
+            { name: "role" },
+            ROLES.map((role) =>
+              h("option", { key: role, value: role }, t(`invitationRole_${role}`)),
+            ),
+          ),
+        ),
       h("button", { class: "primary", disabled: action.busy }, t("invitationNew")),
     ),
     list.error,
@@ -87,12 +103,15 @@ export function Invitations() {
     h(Table, {
       name: "invitations",
       titles: [t("invitation"), t("createdBy"), t("expires"), t("usesLeft"), ""],
-      rows: invitations.map(({ id, created_by, expires_at, uses_left, state }) => {
+      rows: invitations.map(({ id, role, created_by, expires_at, uses_left, state }) => {
         const ended = textForCode("invitation", state);
         return {
           key: id,
           cells: [
-            h("code", {}, id),
+            [
+              h("code", {}, id),
+              role === "guest" && [" ", h("span", { class: "state" }, t("roleName_guest"))],
+            ],
             h("bdi", {}, created_by ?? t("createdOnHost")),
             formatTime(expires_at),
             formatNumber(uses_left),

@@ -4,19 +4,19 @@
 // sessionStorage at once, so that it is not in the address bar or the tab's history but survives a
 // reload. Only submitting the form uses up the invitation.
 
-import { AboutPool, apiBaseUrl, HowToJoin } from "./about.js";
+import { AboutPool, apiBaseUrl, HowToJoin, PublicWarning, Terms } from "./about.js";
 import { ApiError, getApiKey, postAnonymously, setApiKey } from "./api.js";
 import { Copyable, section } from "./controls.js";
 import { bidiIsolate, formatTime, t, textForCode } from "./i18n.js";
 import { LendMachine } from "./join.js";
 import { focusOnMount, h, useEffect, useRef, useState } from "./lib.js";
-import { RecoveryCode, StorageWarning } from "./recovery.js";
+import { GuestRecoveryCode, RecoveryCode, StorageWarning } from "./recovery.js";
 import { createDeviceKey } from "./signing.js";
 
 /** @typedef {import("./about.js").About} About */
 /** @typedef {import("./membership.js").Membership} Membership */
 /** @typedef {{ invited_by: string | null, role: string, expires_at: number | null }} Invitation */
-/** @typedef {{ account: string, role: string, key: string, signs: boolean }} NewAccount */
+/** @typedef {{ account: string, role: string, key: string, signs: boolean, recovery_code?: string }} NewAccount */
 
 const SECRET_STORAGE_KEY = "sahkar.invitation";
 
@@ -72,6 +72,7 @@ function SignupForm({ secret, about, onCreated }) {
       postAnonymously("v1/signup/check", { secret }).then(setInvitation, setError);
     }
   }, []);
+  const guest = !secret || invitation?.role === "guest";
   const submit = async (/** @type {any} */ event) => {
     event.preventDefault();
     if (busy) {
@@ -80,7 +81,7 @@ function SignupForm({ secret, about, onCreated }) {
     setBusy(true);
     setError(null);
     const name = event.target.elements.account.value.trim();
-    if (secret) {
+    if (!guest) {
       // A browser that cannot sign still gets an account.
       signingKey.current ??= await createDeviceKey("").catch(() => null);
     }
@@ -101,6 +102,9 @@ function SignupForm({ secret, about, onCreated }) {
   return h(
     "form",
     { class: "card signup", onSubmit: submit },
+    guest && about.guests_serve
+      ? h(PublicWarning, {})
+      : h("p", { class: "muted" }, t("privacyNotice", { host: location.host })),
     h("p", {}, h("strong", {}, describeInvitation(invitation)), " ", t("signupIntro")),
     h(
       "div",
@@ -128,10 +132,16 @@ function SignupForm({ secret, about, onCreated }) {
       "p",
       { id: "signup-hint", class: "muted" },
       t("signupNameHint"),
+      " ",
+      t(guest ? "signupGuestRecord" : "signupMemberRecord"),
+      guest && about.guest_idle_days
+        ? ` ${t("guestExpiry", { days: about.guest_idle_days })}`
+        : null,
       invitation?.expires_at
         ? ` ${t("inviteValidity", { when: formatTime(invitation.expires_at) })}`
         : null,
     ),
+    about.terms && [h("p", {}, h("strong", {}, t("signupTerms"))), h(Terms, { about })],
   );
 }
 
@@ -171,11 +181,18 @@ function AccountCreated({ about, created, account, membership }) {
         "p",
         {},
         t("yourKeyIntro"),
-        (created.role === "guest" || !created.signs) && ` ${t("keyIsOnlyWayBack")}`,
+        !created.signs && !created.recovery_code && ` ${t("keyIsOnlyWayBack")}`,
       ),
       h(Copyable, { id: "api-key", label: t("keyLabel"), text: created.key }),
       h(Copyable, { id: "base-url", label: t("baseUrl"), text: apiBaseUrl(about) }),
     ),
+    created.recovery_code &&
+      h(GuestRecoveryCode, {
+        name: created.account,
+        baseUrl: about.base_url,
+        exists: true,
+        initial: created.recovery_code,
+      }),
     created.role !== "guest" &&
       section(
         "voting",

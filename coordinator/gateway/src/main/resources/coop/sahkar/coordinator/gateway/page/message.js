@@ -1,11 +1,12 @@
 // One chat message and its actions.
 
+import { sendJson } from "./api.js";
 import { isSendKey } from "./composer.js";
 import { copyToClipboard, formatNumber, t } from "./i18n.js";
 import { ImageList } from "./images.js";
 import { focusOnMount, h, useLayoutEffect, useMemo, useRef, useState } from "./lib.js";
 import { escapeBidiControls } from "./markdown.js";
-import { renderApiError } from "./requests.js";
+import { renderApiError, useAction } from "./requests.js";
 import { ResponseBody } from "./response.js";
 import { Ring } from "./ring.js";
 
@@ -21,6 +22,11 @@ import { Ring } from "./ring.js";
 /** Questions with more characters or lines are collapsed. */
 const COLLAPSE_CHARS = 1_500;
 const COLLAPSE_LINES = 20;
+
+export const REPORT_CATEGORIES = /** @type {const} */ (["wrong", "harmful", "spam"]);
+
+/** The pool accepts reports of a response for this long. */
+const REPORT_WITHIN_MILLIS = 3_600_000;
 
 /**
  * `onDone` receives the edited text, or null if the edit is cancelled.
@@ -108,6 +114,43 @@ function UserMessage({ message, index, idle, actions }) {
   );
 }
 
+/** Reports the machines that served a response. @param {{ responseId: string }} props */
+function ReportButton({ responseId }) {
+  const action = useAction();
+  const [step, setStep] = useState(/** @type {"" | "choosing" | "sent"} */ (""));
+  if (step === "") {
+    return h("button", { type: "button", onClick: () => setStep("choosing") }, t("report"));
+  }
+  if (step === "sent") {
+    return h("span", { role: "status", tabIndex: -1, ref: focusOnMount }, t("reportSent"));
+  }
+  const send = (/** @type {string} */ category) =>
+    action.run(async () => {
+      await sendJson("POST", "v1/reports", { response: responseId, category });
+      setStep("sent");
+    });
+  return h(
+    "div",
+    { class: "report", role: "group", "aria-label": t("report") },
+    h("p", {}, t("reportHint")),
+    REPORT_CATEGORIES.map((category, index) =>
+      h(
+        "button",
+        {
+          type: "button",
+          key: category,
+          ref: index === 0 ? focusOnMount : undefined,
+          disabled: action.busy,
+          onClick: () => send(category),
+        },
+        t(`report_${category}`),
+      ),
+    ),
+    h("button", { type: "button", onClick: () => setStep("") }, t("cancel")),
+    action.error,
+  );
+}
+
 /** @param {Message} message */
 function renderSpeed(message) {
   if (!message.tokens || !message.millis) {
@@ -188,6 +231,9 @@ function AssistantMessage({ message, index, idle, last, status, prefill, actions
             { type: "button", onClick: () => actions.regenerate(index) },
             t("regenerate"),
           ),
+        message.responseId &&
+          Date.now() - (message.startedAt ?? 0) < REPORT_WITHIN_MILLIS &&
+          h(ReportButton, { key: message.responseId, responseId: message.responseId }),
         message.model && h("bdi", { class: "answered-by" }, message.model),
         renderSpeed(message),
       ),

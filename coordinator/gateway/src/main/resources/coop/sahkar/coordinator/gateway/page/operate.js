@@ -1,7 +1,8 @@
 // The operator page. Everything on it requires an operator's API key.
 
+import { AtAGlance } from "./about.js";
 import { apiFetch, sendJson, withReason } from "./api.js";
-import { Checklist } from "./checklist.js";
+import { Checklist, OpenPool } from "./checklist.js";
 import { Copyable, download, section } from "./controls.js";
 import { Findings } from "./findings.js";
 import { AccountStatus } from "./governance.js";
@@ -11,8 +12,10 @@ import { Keys } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { Machines } from "./machines.js";
 import { Models } from "./models.js";
+import { Moderation } from "./moderation.js";
+import { People } from "./people.js";
 import { isAboutSetting, PolicyForm } from "./policy.js";
-import { AtAGlance } from "./pool.js";
+
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { Tabs, useSection } from "./tabs.js";
 import { UsageByPerson } from "./usage.js";
@@ -20,15 +23,19 @@ import { UsageByPerson } from "./usage.js";
 const SECTIONS = /** @type {const} */ ([
   "overview",
   "people",
+  "moderation",
   "models",
   "machines",
   "settings",
   "backup",
 ]);
 
-/** @param {{ about: boolean }} props whether to edit the pool's description or all other settings */
-function PolicyEditor({ about }) {
-  const policy = useFetch("v1/policy/settings");
+/**
+ * @param {{ about: boolean, revision: unknown }} props whether to edit the pool's description or all
+ *     other settings; a change of `revision` loads them again
+ */
+function PolicyEditor({ about, revision }) {
+  const policy = useFetch("v1/policy/settings", 0, revision);
   const action = useAction();
   const settings = policy.value?.settings;
   return section(
@@ -127,8 +134,8 @@ function Backup() {
   );
 }
 
-/** @param {{ pool: import("./pool.js").Pool }} props */
-function Sections({ pool }) {
+/** @param {{ about: import("./about.js").About, pool: import("./pool.js").Pool }} props */
+function Sections({ about, pool }) {
   const [selected, select] = useSection(SECTIONS);
   const policy = useFetch("v1/policy/settings", 0, selected);
   const membersDecide = policy.value?.settings["votes.members_decide"] === "on";
@@ -139,21 +146,32 @@ function Sections({ pool }) {
       h(AtAGlance, { pool }),
       h(Findings, { pool }),
     ],
-    people: [h(Invitations, {}), h(UsageByPerson, {}), h(Keys, { membersDecide })],
+    people: [
+      selected === "people" && h(People, { settings: policy.value?.settings ?? {}, membersDecide }),
+      h(Invitations, { operator: true }),
+      h(UsageByPerson, {}),
+      h(Keys, { membersDecide }),
+    ],
+    moderation: selected === "moderation" && h(Moderation, { about, membersDecide }),
     models: h(Models, { models: pool.models, membersDecide, atOnce }),
     machines: h(Workers, { pool, membersDecide }),
-    settings: [h(PolicyEditor, { about: true }), h(PolicyEditor, { about: false })],
+    settings: [
+      h(PolicyEditor, { about: true, revision: null }),
+      h(OpenPool, { about, pool, membersDecide }),
+      h(PolicyEditor, { about: false, revision: about.open_signup }),
+    ],
     backup: h(Backup, {}),
   };
   return h(Tabs, { page: "operate", selected, onSelect: select, content });
 }
 
 /**
- * @param {{ account: import("./governance.js").Account | null,
+ * @param {{ about: import("./about.js").About | null,
+ *     account: import("./governance.js").Account | null,
  *     membership: import("./membership.js").Membership | null,
  *     pool: import("./pool.js").Pool | null }} props
  */
-export function OperatePage({ account, membership, pool }) {
+export function OperatePage({ about, account, membership, pool }) {
   const isOperator = account?.role === "operator";
   return h(
     "main",
@@ -164,6 +182,6 @@ export function OperatePage({ account, membership, pool }) {
       h(Copyable, { text: "sahkar keys create --account NAME --role operator" }),
     ],
     h(AccountStatus, { account, membership, promptKey: "keyToOperate" }),
-    isOperator && pool && h(Sections, { pool }),
+    isOperator && about && pool && h(Sections, { about, pool }),
   );
 }

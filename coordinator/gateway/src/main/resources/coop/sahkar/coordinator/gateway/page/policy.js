@@ -47,14 +47,14 @@ export function settingValue(name, value) {
   if (value === "on" || value === "off") {
     return t(value);
   }
-  if (name.startsWith("tiers.") && (value === "0" || value === "none")) {
+  if (/^(tiers|guests)\./.test(name) && (value === "0" || value === "none")) {
     return t("noLimit");
   }
   if (value.trim() === "" || Number.isNaN(amount)) {
     return bidiIsolate(value);
   }
   const unit = name.slice(name.lastIndexOf("_") + 1);
-  const millis = { millis: 1, seconds: 1_000, minutes: 60_000 }[unit];
+  const millis = { millis: 1, seconds: 1_000, minutes: 60_000, days: 86_400_000 }[unit];
   if (name.endsWith("_bytes_per_second")) {
     return `${formatBytes(amount)}/s`;
   }
@@ -86,6 +86,7 @@ function formatChangeCount(count) {
  */
 function Field({ name, current, value, onChange }) {
   const isText = isAboutSetting(name) || name.startsWith("aliases.");
+  const isTerms = name === "about.terms";
   const isToggle = !isText && (current === "on" || current === "off");
   return h(
     "li",
@@ -104,14 +105,16 @@ function Field({ name, current, value, onChange }) {
             h("option", { value: option, key: option }, t(/** @type {TextKey} */ (option))),
           ),
         )
-      : h("input", {
+      : h(isTerms ? "textarea" : "input", {
           id: name,
+          rows: isTerms ? 4 : undefined,
           value,
           class: isText ? "text" : undefined,
           dir: "auto",
           inputMode: isText ? "text" : "numeric",
           autocomplete: "off",
-          onInput: (/** @type {any} */ event) => onChange(event.target.value),
+          // The terms are one paragraph.
+          onInput: (/** @type {any} */ event) => onChange(event.target.value.replace(/\n/g, " ")),
         }),
   );
 }

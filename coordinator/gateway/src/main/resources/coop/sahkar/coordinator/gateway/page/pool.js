@@ -1,15 +1,14 @@
 // The page that shows the current state of the pool.
 
-import { AboutPool } from "./about.js";
+import { AboutPool, AtAGlance, explanationFor } from "./about.js";
 import { Absences, formatMemory } from "./capacity.js";
 import { Chart } from "./chart.js";
-import { Figures, Legend, ToggleGroup } from "./controls.js";
+import { Legend, ToggleGroup } from "./controls.js";
 import {
   bidiIsolate,
   formatBytes,
   formatLayers,
   formatMachineCount,
-  formatNumber,
   formatPercent,
   formatTime,
   t,
@@ -34,6 +33,7 @@ import { Machines } from "./machines.js";
  * @property {boolean} outage whether its unserved layers are a fault, unlike during a swap
  * @property {boolean} pinned
  * @property {boolean} vision
+ * @property {boolean} needs_anyone whether members' machines alone cannot serve it
  * @property {boolean} name_is_taken whether its name refers to another model
  * @property {number} needed_bytes
  * @property {number} file_bytes
@@ -153,6 +153,7 @@ export function ModelTitle({ model }) {
       t(`model_${state}`, { percent: formatPercent(model.load_percent, 100) }),
     ),
     model.vision && [" ", h("span", { class: "state" }, t("reads_images"))],
+    model.needs_anyone && [" ", h("span", { class: "state" }, t("needsAnyone"))],
     model.pinned && [" ", h("span", { class: "state" }, t("pinned"))],
   ];
 }
@@ -285,29 +286,11 @@ function Events({ pool }) {
   );
 }
 
-/** @param {{ pool: Pool }} props */
-export function AtAGlance({ pool }) {
-  const ready = pool.models.filter((model) => model.ready || model.state === "on_demand").length;
-  return h(Figures, {
-    figures: [
-      [t("figureMachines"), formatNumber(pool.machines.present)],
-      [t("figureMemory"), formatBytes(pool.machines.lent_bytes)],
-      [t("figureModels"), t("countOf", { count: ready, total: pool.models.length })],
-      [t("figureRunning"), formatNumber(pool.running)],
-      [t("figureWaiting"), formatNumber(pool.waiting)],
-      [
-        t("figureTokens"),
-        formatNumber(
-          pool.day.reduce((sum, bucket) => sum + bucket[1], 0),
-          { notation: "compact" },
-        ),
-      ],
-    ],
-  });
-}
-
-/** @param {{ about: import("./about.js").About | null, pool: Pool | null }} props */
-export function PoolPage({ about, pool }) {
+/**
+ * @param {{ about: import("./about.js").About | null,
+ *     account: import("./governance.js").Account | null, pool: Pool | null }} props
+ */
+export function PoolPage({ about, account, pool }) {
   const [period, setPeriod] = useState(/** @type {"hour" | "day"} */ ("hour"));
   if (pool === null) {
     return h("main", { id: "content", class: "page" });
@@ -324,7 +307,13 @@ export function PoolPage({ about, pool }) {
     h(
       "ul",
       { class: "cards" },
-      pool.models.map((model) => h(ModelCard, { model, pool, key: model.id })),
+      pool.models.map((model) =>
+        h(ModelCard, {
+          model: { ...model, explanation: explanationFor(model.explanation, account) },
+          pool,
+          key: model.id,
+        }),
+      ),
     ),
     h(Machines, { pool, revision: 0 }),
     h(

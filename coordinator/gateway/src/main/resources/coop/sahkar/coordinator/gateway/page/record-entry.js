@@ -41,6 +41,14 @@ export function describeMotion(kind, subject = "") {
   return textForCode("motion", kind, values) || `${kind} ${values.subject}`;
 }
 
+/** Some actions have one text for each kind of value. @param {Entry} entry */
+function actionCode({ action, value }) {
+  if (action === "notice" && !value) {
+    return "notice_removed";
+  }
+  return action === "pinned" ? `pinned_${value}` : action;
+}
+
 /** Empty for an entry that only a newer coordinator knows. @param {Entry} entry */
 function summarize(entry) {
   const values = Object.fromEntries(
@@ -76,11 +84,7 @@ function summarize(entry) {
     case "result":
       return t("entry_result", { ...values, outcome: t(entry.outcome), tally: t("tally", values) });
     case "action":
-      return textForCode(
-        "action",
-        entry.action === "pinned" ? `pinned_${entry.value}` : entry.action,
-        { value: "–", ...values },
-      );
+      return textForCode("action", actionCode(entry), { value: "–", ...values });
     default:
       return textForCode("entry", entry.type, values);
   }
@@ -94,6 +98,10 @@ export function RecordEntry({ index, entry }) {
       describeChange(name, value, entry.before?.[name] || null),
     ),
     entry.min_stages > 0 && t("entryMinStages", { count: entry.min_stages }),
+    entry.accounts?.length > 1 && t("entryAccounts", { accounts: formatList(entry.accounts) }),
+    entry.action === "lockdown" &&
+      entry.since > 0 &&
+      t("entryLockdownSince", { when: formatTime(entry.since / 1000) }),
     entry.owner && t("entryOwner", { who: bidiIsolate(entry.owner) }),
     entry.invitation && t("entryInvitation", { id: bidiIsolate(entry.invitation) }),
     entry.overrides?.length > 0 && t("entryOverrides", { proposals: formatList(entry.overrides) }),

@@ -22,12 +22,14 @@ const REVERSIBLE_ACTIONS = [
   "draft_model",
   "exclude_worker",
   "issue_key",
+  "lockdown",
   "pinned",
   "policy",
   "publish",
   "readmit_worker",
   "revoke_key",
   "revoke_node",
+  "suspend",
   "withdraw",
 ];
 
@@ -103,11 +105,14 @@ function Entries({ revision, propose }) {
 
 /**
  * Visitors load the record on request, because the pool may ask them for an API key.
- * @param {{ signedIn: boolean, revision: string, propose: Propose }} props a change of `revision`
- *     reloads the entries
+ * @param {{ signedIn: boolean, guest: boolean, revision: string, propose: Propose }} props a change
+ *     of `revision` reloads the entries
  */
-export function PublicRecord({ signedIn, revision, propose }) {
+export function PublicRecord({ signedIn, guest, revision, propose }) {
   const [requested, setRequested] = useState(false);
+  if (guest) {
+    return section("record", t("record"), h("p", {}, t("recordMembersOnly")));
+  }
   return section(
     "record",
     t("record"),

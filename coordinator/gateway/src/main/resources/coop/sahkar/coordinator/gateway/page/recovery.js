@@ -1,6 +1,6 @@
-// Creates recovery codes, and warns of what could cost a member their access.
+// Creates recovery codes, and warns of what could cost a user their access.
 
-import { getJson, isApiKeyStored } from "./api.js";
+import { getJson, isApiKeyStored, sendJson } from "./api.js";
 import { Copyable, download, section } from "./controls.js";
 import { t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
@@ -9,7 +9,9 @@ import { deriveKey, formatRecoveryCode, generateSeed, pinOf } from "./seed.js";
 import { currentSigner, requestPersistence, submitAs } from "./signing.js";
 
 /** @typedef {import("./membership.js").Membership} Membership */
-/** @typedef {{ code: string, name: string, baseUrl: string, pin: string }} NewCode */
+/** @typedef {{ code: string, name: string, baseUrl: string, pin?: string }} NewCode */
+
+export const GUEST_CODE_PREFIX = "sahkar-guest-";
 
 /**
  * Registers the key of a new seed, in place of the member's earlier one of that kind.
@@ -49,14 +51,18 @@ export function StorageWarning() {
 }
 
 /** @param {{ created: NewCode, onSaved: () => void }} props */
-function NewRecoveryCode({ created, onSaved }) {
-  const { code, name, baseUrl, pin } = created;
+export function NewRecoveryCode({ created, onSaved }) {
+  const { code, name, baseUrl, pin = "" } = created;
+  const guest = code.startsWith(GUEST_CODE_PREFIX);
   const saveFile = () => {
-    const text = t("recoveryFile", { name, page: `${baseUrl}/account` });
+    const values = { name, page: `${baseUrl}/account` };
     const command = `sahkar join "${baseUrl}${pin && `/#${pin}`}" --recovery-code -`;
+    const text = guest
+      ? t("guestRecoveryFile", values)
+      : `${t("recoveryFile", values)}\n${command}`;
     download(
       `sahkar-recovery-${name}.txt`,
-      new Blob([`${code}\n\n${text}\n${command}\n`], { type: "text/plain" }),
+      new Blob([`${code}\n\n${text}\n`], { type: "text/plain" }),
     );
   };
   // Password managers offer to save a form with these fields when it is submitted.
@@ -67,7 +73,7 @@ function NewRecoveryCode({ created, onSaved }) {
   return h(
     "div",
     { class: "card" },
-    h("p", { role: "status" }, t("recoveryShownOnce")),
+    h("p", { role: "status" }, t(guest ? "guestRecoveryShownOnce" : "recoveryShownOnce")),
     h(Copyable, { id: "recovery-code", label: t("recoveryCode"), text: code }),
     h("button", { type: "button", onClick: saveFile }, t("recoveryDownload")),
     h(
@@ -90,6 +96,52 @@ function NewRecoveryCode({ created, onSaved }) {
   );
 }
 
+/** @param {boolean} replaces @param {boolean} disabled @param {() => void} create */
+function renderCreateButton(replaces, disabled, create) {
+  return replaces
+    ? h(ConfirmButton, {
+        label: t("recoveryReplace"),
+        name: t("recoveryReplace"),
+        warning: t("recoveryReplaceConfirm"),
+        disabled,
+        onConfirm: create,
+      })
+    : h(
+        "button",
+        { type: "button", class: "primary", disabled, onClick: create },
+        t("recoveryCreate"),
+      );
+}
+
+/**
+ * A guest has no signing key, so the pool creates the code.
+ * @param {{ name: string, baseUrl: string, exists: boolean, initial?: string,
+ *     onCreated?: () => void }} props `initial` is the code from sign-up
+ */
+export function GuestRecoveryCode({ name, baseUrl, exists, initial = "", onCreated }) {
+  const action = useAction();
+  const [code, setCode] = useState(initial);
+  const create = () =>
+    action.run(async () => {
+      setCode((await sendJson("POST", "v1/account/recovery-code", {})).recovery_code);
+      onCreated?.();
+    });
+  return section(
+    "recovery",
+    t("recoveryCode"),
+    h("p", {}, t("guestRecoveryIntro")),
+    code
+      ? h(NewRecoveryCode, { created: { code, name, baseUrl }, onSaved: () => setCode("") })
+      : h(
+          "p",
+          {},
+          exists && `${t("recoveryExists")} `,
+          renderCreateButton(exists, action.busy, create),
+        ),
+    action.error,
+  );
+}
+
 /** @param {{ membership: Membership }} props */
 export function RecoveryCode({ membership }) {
   const { member, signs, reload } = membership;
@@ -105,19 +157,7 @@ export function RecoveryCode({ membership }) {
         setCreated({ ...registered, code: await formatRecoveryCode(registered.seed) });
       })
       .then(reload);
-  const button = member.recovery_code
-    ? h(ConfirmButton, {
-        label: t("recoveryReplace"),
-        name: t("recoveryReplace"),
-        warning: t("recoveryReplaceConfirm"),
-        disabled: action.busy,
-        onConfirm: create,
-      })
-    : h(
-        "button",
-        { type: "button", class: "primary", disabled: action.busy, onClick: create },
-        t("recoveryCreate"),
-      );
+  const button = renderCreateButton(Boolean(member.recovery_code), action.busy, create);
   return section(
     "recovery",
     t("recoveryCode"),
@@ -147,11 +187,17 @@ export function RecoveryReminder({ membership, href }) {
     : null;
 }
 
-/** What it takes to sign in again. @param {Membership | null} membership */
-export function signOutWarning(membership) {
+/**
+ * What it takes to sign in again.
+ * @param {import("./governance.js").Account} account
+ * @param {Membership | null} membership
+ */
+export function signOutWarning(account, membership) {
   const { member, key, signs } = membership ?? {};
   if (signs && key?.id !== member?.recovery_code) {
     return t("signOutKeepsKey");
   }
-  return t(member?.recovery_code ? "signOutNeedsCode" : "signOutWarning");
+  return t(
+    member?.recovery_code || account.has_recovery_code ? "signOutNeedsCode" : "signOutWarning",
+  );
 }

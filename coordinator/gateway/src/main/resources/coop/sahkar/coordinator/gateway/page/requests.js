@@ -126,8 +126,8 @@ export function useAction() {
   return { busy, error: renderError(error), run };
 }
 
-/** The `reason` field of an operator's form. @param {{ required?: boolean, focus?: boolean }} props */
-export function ReasonInput({ required = false, focus = false }) {
+/** The `reason` field of an operator's form. @param {{ required?: boolean }} props */
+export function ReasonInput({ required = false }) {
   return h(
     "label",
     {},
@@ -137,30 +137,40 @@ export function ReasonInput({ required = false, focus = false }) {
       required,
       pattern: required ? ".*\\S.*" : undefined,
       maxLength: MAX_REASON_CHARS,
-      ref: focus ? focusOnMount : undefined,
     }),
   );
+}
+
+/** @param {HTMLElement | null} form */
+function focusFirstField(form) {
+  focusOnMount(form?.querySelector("input, select") ?? null);
 }
 
 /**
  * A button that asks for confirmation, for actions that are hard or impossible to undo.
  * @param {{ label: string, name: string, warning?: string, disabled: boolean,
- *     reason?: "optional" | "required", onConfirm: (reason: string) => void }} props `name` is the
- *     accessible name; `reason` asks for a reason for the public record
+ *     reason?: "optional" | "required", fields?: import("./lib.js").Children,
+ *     onConfirm: (reason: string, values: Record<string, string>) => void }} props `name` is the
+ *     accessible name; `reason` asks for a reason for the public record, after the other `fields`
  */
-export function ConfirmButton({ label, name, warning, disabled, reason, onConfirm }) {
+export function ConfirmButton({ label, name, warning, disabled, reason, fields, onConfirm }) {
   const [step, setStep] = useState(/** @type {"" | "confirming" | "closed"} */ (""));
   const cancel = h("button", { type: "button", onClick: () => setStep("closed") }, t("cancel"));
   if (step === "confirming" && reason) {
     const onSubmit = (/** @type {any} */ event) => {
       event.preventDefault();
       setStep("closed");
-      onConfirm(event.target.elements.reason.value.trim());
+      const values = /** @type {Record<string, string>} */ (
+        Object.fromEntries(new FormData(event.target))
+      );
+      onConfirm(values.reason.trim(), values);
     };
     return h(
       "form",
-      { class: "fields", onSubmit },
-      h(ReasonInput, { required: reason === "required", focus: true }),
+      { class: "fields", onSubmit, ref: focusFirstField },
+      warning && h("strong", { class: "warning", role: "alert" }, warning),
+      fields,
+      h(ReasonInput, { required: reason === "required" }),
       h("button", { class: "danger", disabled }, t("confirm")),
       cancel,
     );
@@ -179,7 +189,7 @@ export function ConfirmButton({ label, name, warning, disabled, reason, onConfir
             disabled,
             onClick: () => {
               setStep("closed");
-              onConfirm("");
+              onConfirm("", {});
             },
           },
           t("confirm"),

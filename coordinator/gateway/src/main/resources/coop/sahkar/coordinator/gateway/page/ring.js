@@ -56,6 +56,8 @@ export function Ring({ message, streaming }) {
       "div",
       {},
       h("p", { class: "byline" }, t(streaming ? "servedByLive" : "servedBy", { machines: count })),
+      message.guests !== undefined &&
+        h("p", { class: "served-kind" }, t(message.guests ? "servedByGuests" : "servedByMembers")),
       h(
         "ul",
         { class: "stages" },

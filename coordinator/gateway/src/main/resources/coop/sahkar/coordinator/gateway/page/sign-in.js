@@ -1,9 +1,10 @@
 // Signs in with an API key, this browser's signing key, a recovery code or a device link.
 
 import { HowToJoin } from "./about.js";
-import { getApiKey, isValidKey, setApiKey } from "./api.js";
+import { getApiKey, isValidKey, postAnonymously, setApiKey } from "./api.js";
 import { bidiIsolate, t } from "./i18n.js";
 import { focusOnMount, h, useEffect, useState } from "./lib.js";
+import { GUEST_CODE_PREFIX, NewRecoveryCode } from "./recovery.js";
 import { LocalError, useAction } from "./requests.js";
 import { deriveKey, findRecoveryCode } from "./seed.js";
 import {
@@ -78,6 +79,9 @@ async function resolveCredential(text) {
 /** @param {{ about: import("./about.js").About | null, onClose: () => void }} props */
 function SignInForm({ about, onClose }) {
   const action = useAction();
+  const [renewed, setRenewed] = useState(
+    /** @type {import("./recovery.js").NewCode | null} */ (null),
+  );
   const [names, setNames] = useState(/** @type {string[]} */ ([]));
   useEffect(() => {
     findSigners().then(
@@ -98,13 +102,41 @@ function SignInForm({ about, onClose }) {
       }
       return recoverApiKey(signer.member, signer.key);
     });
+  // Using a guest's code replaces it, so the prompt stays open to show the new one.
+  const recoverGuest = (/** @type {string} */ code) =>
+    action.run(async () => {
+      const recovered = await postAnonymously("v1/signup/recover", { code });
+      setRenewed({
+        code: recovered.recovery_code,
+        name: recovered.account,
+        baseUrl: about?.base_url ?? location.origin,
+      });
+      signIn(recovered.key);
+    });
   const onSubmit = (/** @type {any} */ event) => {
     event.preventDefault();
     const text = event.target.elements.key.value.trim();
-    if (!action.busy) {
+    if (action.busy) {
+      return;
+    }
+    if (text.toLowerCase().startsWith(GUEST_CODE_PREFIX)) {
+      recoverGuest(text);
+    } else {
       complete(() => resolveCredential(text));
     }
   };
+  if (renewed) {
+    return h(
+      "section",
+      { class: "key-prompt", "aria-label": t("recoveryCode") },
+      h(
+        "p",
+        { tabIndex: -1, ref: focusOnMount },
+        h("strong", {}, t("guestRecovered", { name: bidiIsolate(renewed.name) })),
+      ),
+      h(NewRecoveryCode, { created: renewed, onSaved: onClose }),
+    );
+  }
   return h(
     "form",
     { class: "key-prompt", onSubmit },

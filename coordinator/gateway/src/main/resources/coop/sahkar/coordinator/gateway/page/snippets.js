@@ -1,15 +1,18 @@
 // Example requests for this pool, and settings for coding agents.
 
 import { apiBaseUrl } from "./about.js";
+import { sendJson } from "./api.js";
 import { Copyable, download, section, ToggleGroup } from "./controls.js";
 import { t } from "./i18n.js";
 import { h, useState } from "./lib.js";
-import { useFetch } from "./requests.js";
+import { useAction, useFetch } from "./requests.js";
+import { MEMBERS } from "./served-by.js";
 
 const LANGUAGES = { curl: "curl", python: "Python", java: "Java" };
 const AGENTS = { codex: "Codex", claude: "Claude Code", opencode: "opencode" };
 const CLIENTS = { ...LANGUAGES, ...AGENTS };
 const KEY_VARIABLE = "SAHKAR_API_KEY";
+const AGENT_KEY_VARIABLE = "SAHKAR_AGENT_KEY";
 const MESSAGES = [{ role: "user", content: "Hello" }];
 
 /** A request may wait four hours for its model, and a long prompt then takes its time. */
@@ -26,7 +29,7 @@ const MIN_AGENT_CONTEXT = { codex: 32_000, claude: 48_000, opencode: 32_000 };
 const KEYTOOL =
   "keytool -importcert -cacerts -storepass changeit -noprompt -alias sahkar -file ca.pem";
 
-/** @typedef {{ baseUrl: string, root: string, model: string, context: number, vision: boolean, version: string }} Target */
+/** @typedef {{ baseUrl: string, root: string, model: string, context: number, vision: boolean, version: string, agentKey: string }} Target */
 
 /** Leaves three quarters of a short context to the prompt. @param {number} context */
 function outputTokens(context) {
@@ -100,7 +103,7 @@ public class Chat {
 </dependencies>${plainHttpSettings(root)}
 */`,
 
-  codex: ({ baseUrl, model, context }) => `# ~/.codex/config.toml
+  codex: ({ baseUrl, model, context, agentKey }) => `# ~/.codex/config.toml
 model = ${JSON.stringify(model)}
 model_provider = "sahkar"
 model_context_window = ${context}
@@ -109,11 +112,11 @@ model_context_window = ${context}
 name = "Sahkar"
 base_url = ${JSON.stringify(baseUrl)}
 wire_api = "responses"
-env_key = "${KEY_VARIABLE}"
+env_key = "${agentKey}"
 stream_idle_timeout_ms = ${TIMEOUT_MILLIS}`,
 
-  claude: ({ root, model, context }) => `export ANTHROPIC_BASE_URL=${shellQuote(root)}
-export ANTHROPIC_AUTH_TOKEN="$${KEY_VARIABLE}"
+  claude: ({ root, model, context, agentKey }) => `export ANTHROPIC_BASE_URL=${shellQuote(root)}
+export ANTHROPIC_AUTH_TOKEN="$${agentKey}"
 export ANTHROPIC_MODEL=${shellQuote(model)}
 export ANTHROPIC_DEFAULT_HAIKU_MODEL="$ANTHROPIC_MODEL"
 export ANTHROPIC_DEFAULT_SONNET_MODEL="$ANTHROPIC_MODEL"
@@ -125,11 +128,11 @@ export CLAUDE_ASYNC_AGENT_STALL_TIMEOUT_MS=${TIMEOUT_MILLIS}
 export CLAUDE_STREAM_IDLE_TIMEOUT_MS=${TIMEOUT_MILLIS}
 claude`,
 
-  opencode: ({ baseUrl, model, context, vision }) => {
+  opencode: ({ baseUrl, model, context, vision, agentKey }) => {
     const images = vision ? { modalities: { input: ["text", "image"], output: ["text"] } } : {};
     const sahkar = {
       npm: "@ai-sdk/openai-compatible",
-      options: { baseURL: baseUrl, apiKey: `{env:${KEY_VARIABLE}}`, timeout: false },
+      options: { baseURL: baseUrl, apiKey: `{env:${agentKey}}`, timeout: false },
       models: { [model]: { limit: { context, output: outputTokens(context) }, ...images } },
     };
     const settings = { model: `sahkar/${model}`, provider: { sahkar } };
@@ -137,8 +140,43 @@ claude`,
   },
 };
 
-/** @param {{ about: import("./about.js").About }} props */
-export function Snippets({ about }) {
+/**
+ * An agent may apply edits from plain text, which a guest's machine could alter.
+ * @param {{ onCreated: () => void }} props
+ */
+function AgentKey({ onCreated }) {
+  const action = useAction();
+  const [key, setKey] = useState("");
+  const create = () =>
+    action.run(async () => {
+      setKey(
+        (await sendJson("POST", "v1/account/keys", { label: "agents", served_by: [MEMBERS] })).key,
+      );
+      onCreated();
+    });
+  return [
+    h("p", { class: "caution" }, t("agentKeyIntro", { variable: AGENT_KEY_VARIABLE })),
+    key
+      ? h(Copyable, {
+          id: "agent-key",
+          label: t("keyShownOnce"),
+          text: `export ${AGENT_KEY_VARIABLE}=${key}`,
+        })
+      : h(
+          "p",
+          {},
+          h(
+            "button",
+            { type: "button", class: "primary", disabled: action.busy, onClick: create },
+            t("agentKeyCreate"),
+          ),
+        ),
+    action.error,
+  ];
+}
+
+/** @param {{ about: import("./about.js").About, guestsServe: boolean, onKeyCreated: () => void }} props */
+export function Snippets({ about, guestsServe, onKeyCreated }) {
   const [client, setClient] = useState(/** @type {keyof typeof CLIENTS} */ ("curl"));
   const [chosen, setChosen] = useState("");
   const list = useFetch("v1/models").value;
@@ -187,6 +225,7 @@ export function Snippets({ about }) {
           context: model.context_length,
         }),
       ),
+    guestsServe && client in AGENTS && h(AgentKey, { onCreated: onKeyCreated }),
     list &&
       h(Copyable, {
         id: "snippet",
@@ -198,6 +237,7 @@ export function Snippets({ about }) {
           context: model?.context_length ?? 0,
           vision: model?.vision ?? false,
           version: installer?.maven_version ?? "VERSION",
+          agentKey: guestsServe ? AGENT_KEY_VARIABLE : KEY_VARIABLE,
         }),
       }),
     client in AGENTS && h("p", { class: "muted" }, t("agentIntro")),

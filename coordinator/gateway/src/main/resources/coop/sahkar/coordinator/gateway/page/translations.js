@@ -6,7 +6,7 @@ export const LANGUAGES = { en: "English", hi: "हिन्दी" };
 export const TEXTS = {
   chat: ["Chat", "बातचीत"],
   pool: ["Pool", "पूल"],
-  join: ["Join", "जुड़ें"],
+  join: ["Lend", "उधार दें"],
   language: ["Language", "भाषा"],
   skip: ["Skip to the content", "सीधे सामग्री पर जाएँ"],
   copy: ["Copy", "कॉपी करें"],
@@ -68,9 +68,25 @@ export const TEXTS = {
 
   welcome: ["What would you like to know?", "आप क्या जानना चाहेंगे?"],
   privacyNotice: [
-    "Computers that people lend answer you here. They can read what you write, and so can {host}, which passes it on. None of them logs it.",
-    "यहाँ लोगों के दिए हुए कंप्यूटर उत्तर देते हैं। आप जो लिखते हैं, उसे वे पढ़ सकते हैं, और {host} भी, जो उसे आगे भेजता है। कोई उसे दर्ज नहीं करता।",
+    "Computers that people lend answer you here. Their owners can read, store and alter the text, and so can {host}, which passes it on.",
+    "यहाँ लोगों के दिए हुए कंप्यूटर उत्तर देते हैं। उनके मालिक पाठ को पढ़, सहेज और बदल सकते हैं, और उसे आगे भेजने वाला {host} भी।",
   ],
+  publicWarning: [
+    "Strangers’ computers may answer you. They can store your text and alter the answer: write as if on a public forum.",
+    "उत्तर अजनबियों के कंप्यूटर दे सकते हैं। वे आपका पाठ सहेज सकते हैं और उत्तर बदल सकते हैं: ऐसे लिखें जैसे किसी सार्वजनिक मंच पर।",
+  ],
+  openPoolIntro: [
+    "Language models run here on computers that volunteers lend. A free key lets you use them from any OpenAI-compatible app.",
+    "यहाँ भाषा मॉडल स्वयंसेवकों के दिए हुए कंप्यूटरों पर चलते हैं। मुफ़्त कुंजी से आप उन्हें OpenAI-संगत किसी भी ऐप में चला सकते हैं।",
+  ],
+  getFreeKey: ["Get a free key", "मुफ़्त कुंजी लें"],
+  lendGpu: ["Lend your GPU", "अपना GPU उधार दें"],
+  noticeFrom: ["From the operators:", "संचालकों की सूचना:"],
+  lockdownNotice: [
+    "This pool is in lockdown: sign-up and requests without a key are paused.",
+    "यह पूल लॉकडाउन में है: नए खाते और बिना कुंजी के अनुरोध रुके हुए हैं।",
+  ],
+  youAreSuspended: ["Your account is suspended:", "आपका खाता निलंबित है:"],
   unencrypted: [
     "The connection is not encrypted, so the networks in between can read it too.",
     "वहाँ तक का रास्ता एन्क्रिप्टेड नहीं है, इसलिए बीच के नेटवर्क भी पढ़ सकते हैं।",
@@ -121,20 +137,29 @@ export const TEXTS = {
   sampling_seed: ["Seed", "सीड"],
   sampling_seed_hint: ["Makes sampling repeatable.", "सैंपलिंग को दोहराने योग्य बनाता है।"],
   servedBySetting: ["Choose whose machines serve you", "चुनें कि किसकी मशीनें उत्तर दें"],
+  servedByLegend: ["Machines that may serve", "कौन-सी मशीनें उत्तर दे सकती हैं"],
+  servedByGroupMembers: ["Members’ machines (@members)", "सदस्यों की मशीनें (@members)"],
+  servedByGroupAnyone: [
+    "Any machine, including guests’ (@anyone)",
+    "कोई भी मशीन, अतिथियों की भी (@anyone)",
+  ],
+  servedByAllMembers: ["members", "सदस्य"],
+  needsAnyone: ["needs guests’ machines", "अतिथियों की मशीनें चाहिए"],
+  needsAnyoneHint: [
+    "Members’ machines alone cannot run this model. Choose another, or allow @anyone under “Choose whose machines serve you”.",
+    "केवल सदस्यों की मशीनें यह मॉडल नहीं चला सकतीं। दूसरा मॉडल चुनें, या मशीनों के चुनाव में @anyone की अनुमति दें।",
+  ],
   servedByAccounts: ["Only machines of these accounts", "केवल इन खातों की मशीनें"],
-  servedByAny: ["any, or names with commas", "कोई भी, या अल्पविराम के साथ नाम"],
+  servedByAny: ["names with commas", "नाम, अल्पविराम से अलग"],
   servedByOnly: ["Only machines of {names}", "केवल {names} की मशीनें"],
   servedByNoneTicked: [
-    "With none ticked, any machine may serve.",
-    "कोई खाता न चुनने पर कोई भी मशीन उत्तर दे सकती है।",
+    "With none ticked, the default of your key or the pool applies.",
+    "कुछ न चुनने पर आपकी कुंजी या पूल का डिफ़ॉल्ट लागू होता है।",
   ],
-  servedByNoOwners: [
-    "No machine has a proven owner yet, so any machine may serve.",
-    "अभी किसी मशीन का मालिक प्रमाणित नहीं है, इसलिए कोई भी मशीन उत्तर दे सकती है।",
-  ],
+
   servedByHint: [
-    "This applies to all chats in this browser, and a request fails if these machines cannot serve it. Their owners can read your text, and the coordinator still sees it.",
-    "यह इस ब्राउज़र की सभी बातचीतों पर लागू है; ये मशीनें उत्तर न दे सकें तो अनुरोध विफल होता है। इनके मालिक आपका लिखा पढ़ सकते हैं, और समन्वयक भी उसे देखता है।",
+    "This applies to all chats in this browser, and a request fails if these machines cannot serve it. Their owners can read, store and alter the text, and the coordinator still sees it.",
+    "यह इस ब्राउज़र की सभी बातचीतों पर लागू होता है, और ये मशीनें उत्तर न दे सकें तो अनुरोध विफल होता है। इनके मालिक पाठ को पढ़, सहेज और बदल सकते हैं, और समन्वयक भी उसे देखता है।",
   ],
 
   model: ["Model", "मॉडल"],
@@ -206,6 +231,17 @@ export const TEXTS = {
   speed: ["{tokens} tokens, {rate} a second", "{tokens} टोकन, {rate} प्रति सेकंड"],
   servedBy: ["Answered by {machines}", "उत्तर देने वाली: {machines}"],
   servedByLive: ["{machines} answering", "उत्तर जारी: {machines}"],
+  servedByMembers: ["Only members’ machines", "केवल सदस्यों की मशीनें"],
+  servedByGuests: ["A guest’s machine took part", "किसी अतिथि की मशीन शामिल थी"],
+  report: ["Report", "शिकायत करें"],
+  reportHint: [
+    "The operators learn whose machines served this answer, but not its text.",
+    "संचालकों को पता चलेगा कि यह उत्तर किनकी मशीनों ने दिया, पर इसका पाठ नहीं।",
+  ],
+  report_wrong: ["Wrong", "गलत"],
+  report_harmful: ["Harmful", "हानिकारक"],
+  report_spam: ["Spam", "स्पैम"],
+  reportSent: ["Reported. Thank you.", "शिकायत दर्ज हुई। धन्यवाद।"],
   oneMachine: ["1 machine", "1 मशीन"],
   machines: ["{count} machines", "{count} मशीनें"],
   layers: ["layers {first} to {last}", "लेयर {first} से {last}"],
@@ -247,6 +283,18 @@ export const TEXTS = {
   error_signup_closed: [
     "This pool requires an invitation link.",
     "इस पूल में जुड़ने के लिए निमंत्रण लिंक चाहिए।",
+  ],
+  error_signup_paused: [
+    "Sign-up is paused for now. Try again later.",
+    "नए खाते अभी रुके हुए हैं। बाद में फिर कोशिश करें।",
+  ],
+  error_address_blocked: [
+    "The operators have blocked your network for now. Try again later, or contact them.",
+    "संचालकों ने आपका नेटवर्क अभी रोक रखा है। बाद में कोशिश करें, या उनसे संपर्क करें।",
+  ],
+  error_recovery_code_unknown: [
+    "This recovery code is mistyped, was replaced, or belongs to another pool.",
+    "यह रिकवरी कोड गलत लिखा है, बदला जा चुका है, या किसी दूसरे पूल का है।",
   ],
   error_forbidden: ["", "आपकी कुंजी से इसकी अनुमति नहीं है।"],
 
@@ -497,8 +545,8 @@ export const TEXTS = {
 
   joinTitle: ["Lend this computer", "यह कंप्यूटर साझा करें"],
   joinIntro: [
-    "Your computer runs some of a model’s layers for everyone in the pool. You choose how much memory it uses, and you can stop at any time.",
-    "आपका कंप्यूटर पूल के सब लोगों के लिए मॉडल की कुछ लेयर चलाता है। वह कितनी मेमोरी ले, यह आप तय करते हैं, और आप कभी भी रोक सकते हैं।",
+    "Your computer runs some of a model’s layers for everyone in the pool, on its GPU or its CPU. You choose how much memory it uses, and you can stop at any time.",
+    "आपका कंप्यूटर अपने GPU या CPU पर पूल के सब लोगों के लिए मॉडल की कुछ परतें चलाता है। कितनी मेमोरी लगे, यह आप चुनते हैं, और आप कभी भी रोक सकते हैं।",
   ],
   joinPhone: [
     "A phone cannot run a worker. On a computer, open {address}",
@@ -559,7 +607,7 @@ export const TEXTS = {
     "जुड़ने पर वर्कर बताएगा, और पूल वाला पन्ना उसे दिखाएगा।",
   ],
 
-  contact: ["Contact: {contact}", "संपर्क: {contact}"],
+  contact: ["Contact:", "संपर्क:"],
   welcomeTo: ["Welcome to {pool}", "{pool} में आपका स्वागत है"],
   membersOnly: ["This pool is for members only.", "यह पूल केवल सदस्यों के लिए है।"],
   askForLink: [
@@ -567,8 +615,8 @@ export const TEXTS = {
     "खाता पाने के लिए पूल के संचालक से निमंत्रण लिंक माँगें।",
   ],
   askContactForLink: [
-    "To get an account, ask for an invitation link: {contact}",
-    "खाता पाने के लिए यहाँ निमंत्रण लिंक माँगें: {contact}",
+    "To get an account, ask for an invitation link:",
+    "खाते के लिए निमंत्रण लिंक माँगें:",
   ],
   signupOpen: ["Anyone can join this pool.", "इस पूल से कोई भी जुड़ सकता है।"],
   invite: ["Invitation", "निमंत्रण"],
@@ -591,9 +639,23 @@ export const TEXTS = {
   ],
   signupName: ["Your name", "आपका नाम"],
   signupNameHint: [
-    "Other members see this name. It is stored in lower-case Latin letters.",
-    "यह नाम बाकी सदस्यों को दिखेगा। यह छोटे रोमन अक्षरों में दर्ज होगा।",
+    "The pool’s members see this name. It is stored in lower-case Latin letters.",
+    "पूल के सदस्य यह नाम देखते हैं। यह छोटे लैटिन अक्षरों में सहेजा जाता है।",
   ],
+  signupMemberRecord: [
+    "It stays in the pool’s permanent record, with your credits.",
+    "यह आपके क्रेडिट के साथ पूल के स्थायी अभिलेख में रहता है।",
+  ],
+  signupGuestRecord: [
+    "The permanent record holds your credits under an id, and your name only if you are proposed or admitted as a member. You can delete the account.",
+    "स्थायी अभिलेख में आपके क्रेडिट एक आईडी के नाम रहते हैं; आपका नाम तभी, जब आपको सदस्य बनाने का प्रस्ताव आए या आप सदस्य बनें। आप खाता मिटा सकते हैं।",
+  ],
+  guestExpiry: [
+    "The account expires after {days} days without use.",
+    "{days} दिन उपयोग न होने पर खाता समाप्त हो जाता है।",
+  ],
+  signupTerms: ["By creating an account, you accept these terms:", "खाता बनाकर आप ये शर्तें मानते हैं:"],
+  terms: ["Terms", "शर्तें"],
   signupSubmit: ["Create an account", "खाता बनाएँ"],
   signupReplacesKey: [
     "A new account signs this browser out of that one.",
@@ -620,6 +682,14 @@ export const TEXTS = {
   usage_tokens_this_minute: ["Tokens this minute", "इस मिनट के टोकन"],
   usage_requests_this_minute: ["Requests this minute", "इस मिनट के अनुरोध"],
   usage_sessions: ["Requests running", "चल रहे अनुरोध"],
+  usageLimit: ["{name} (limit: {limit})", "{name} (सीमा: {limit})"],
+  deleteAccount: ["Account deletion", "खाता मिटाना"],
+  deleteAccountIntro: [
+    "This erases your name, revokes your keys and removes your machines. Past entries in the permanent record stay.",
+    "इससे आपका नाम मिटता है, कुंजियाँ रद्द होती हैं और मशीनें हटती हैं। स्थायी अभिलेख की पुरानी प्रविष्टियाँ बनी रहती हैं।",
+  ],
+  deleteMyAccount: ["Delete my account", "मेरा खाता मिटाएँ"],
+  deleteAccountWarning: ["This cannot be undone.", "इसे पलटा नहीं जा सकता।"],
   noUsage: ["Nothing was used today.", "आज कोई उपयोग नहीं हुआ।"],
   apiKeys: ["API keys", "API कुंजियाँ"],
   created: ["Created", "कब बनी"],
@@ -740,6 +810,22 @@ export const TEXTS = {
     "This is the recovery code of {name}. Keep it secret. To sign in, enter it at {page} or run:",
     "यह {name} का रिकवरी कोड है। इसे गुप्त रखें। साइन इन करने के लिए इसे {page} पर डालें, या यह चलाएँ:",
   ],
+  guestRecoveryIntro: [
+    "If you lose your key, enter this code under “Sign in”. That revokes your other keys.",
+    "कुंजी खो जाए तो साइन इन करते समय यह कोड डालें। इससे आपकी बाकी कुंजियाँ रद्द हो जाती हैं।",
+  ],
+  guestRecoveryShownOnce: [
+    "Save it outside this browser: it is shown only now. Anyone who has it can take over your account.",
+    "इसे इस ब्राउज़र के बाहर सहेजें: यह केवल अभी दिखेगा। जिसके पास यह हो, वह आपका खाता ले सकता है।",
+  ],
+  guestRecoveryFile: [
+    "This is the recovery code of {name}. Keep it secret. To sign in, enter it at {page}",
+    "यह {name} का रिकवरी कोड है। इसे गुप्त रखें। साइन इन करने के लिए इसे यहाँ डालें: {page}",
+  ],
+  guestRecovered: [
+    "You are signed in as {name}. Your other keys are revoked, and this code replaces the one that you used.",
+    "आप {name} के रूप में साइन इन हैं। आपकी बाकी कुंजियाँ रद्द हो गई हैं, और यह कोड पुराने कोड की जगह लेता है।",
+  ],
   recoveryMissing: [
     "You have no recovery code, so losing your devices would cost you your vote for at least seven days.",
     "आपके पास रिकवरी कोड नहीं है, इसलिए डिवाइस खो जाने पर आप कम से कम सात दिन मत नहीं दे पाएँगे।",
@@ -747,8 +833,8 @@ export const TEXTS = {
   recoverySetUp: ["Set one up", "अभी बनाएँ"],
   recoveryUse: ["Use my recovery code", "मेरा रिकवरी कोड इस्तेमाल करें"],
   recoveryMistyped: [
-    "This is not a whole API key or recovery code. A key starts with sk-sahkar-, and a code has eight groups of four characters. Check it for typing errors.",
-    "यह पूरी API कुंजी या रिकवरी कोड नहीं है। कुंजी sk-sahkar- से शुरू होती है, और कोड में चार-चार अक्षरों के आठ समूह होते हैं। लिखने की गलतियाँ जाँचें।",
+    "This is not a whole API key or recovery code. A key starts with sk-sahkar-, a guest’s code with sahkar-guest-, and a member’s code has eight groups of four characters. Check it for typing errors.",
+    "यह पूरी API कुंजी या रिकवरी कोड नहीं है। कुंजी sk-sahkar- से और अतिथि का कोड sahkar-guest- से शुरू होता है; सदस्य के कोड में चार-चार अक्षरों के आठ समूह होते हैं। टाइपिंग की गलतियाँ जाँचें।",
   ],
   recoveryUnknown: [
     "This recovery code was replaced, or belongs to another pool. Use your latest code.",
@@ -824,10 +910,15 @@ export const TEXTS = {
     "The context is the model’s, and the timeouts allow for a model that must be loaded first.",
     "संदर्भ मॉडल का अपना है, और टाइमआउट इतने लंबे हैं कि मॉडल पहले लोड हो सके।",
   ],
+  agentKeyIntro: [
+    "A guest’s machine could alter the edits and commands that an agent runs. These settings therefore read {variable}: set it to a key that only members’ machines serve.",
+    "अतिथि की मशीन उन बदलावों और कमांड को बदल सकती है जिन्हें एजेंट चलाता है। इसलिए ये सेटिंग {variable} पढ़ती हैं: उसमें ऐसी कुंजी रखें जिसे केवल सदस्यों की मशीनें उत्तर दें।",
+  ],
+  agentKeyCreate: ["Create a key for agents", "एजेंटों के लिए कुंजी बनाएँ"],
   downloadCa: ["Download ca.pem", "ca.pem डाउनलोड करें"],
   example: ["Example", "उदाहरण"],
   agentContextShort: [
-    "{agent} needs a context of about {needed} tokens, and this model has {context}, so it will fail or keep compacting. Choose another model, or raise it with “sahkar models context”.",
+    "{agent} needs a context of about {needed} tokens, and this model has {context}, so it will fail or keep compacting. Choose another model, or ask an operator to raise it with “sahkar models context”.",
     "{agent} को लगभग {needed} टोकन का संदर्भ चाहिए, और इस मॉडल में {context} हैं, इसलिए वह विफल होगा या बार-बार सारांश बनाएगा। दूसरा मॉडल चुनें, या “sahkar models context” से इसे बढ़ाएँ।",
   ],
   keytool: ["For Maven; it may need an administrator", "Maven के लिए; व्यवस्थापक की ज़रूरत पड़ सकती है"],
@@ -843,6 +934,9 @@ export const TEXTS = {
   ],
   invitationDays: ["Valid for (days)", "कितने दिन मान्य"],
   invitationUses: ["Number of people", "कितने लोगों के लिए"],
+  invitationRole: ["They join as", "किस रूप में जुड़ें"],
+  invitationRole_member: ["members: people you trust", "सदस्य: जिन पर आपको भरोसा है"],
+  invitationRole_guest: ["guests: for a public link", "अतिथि: सार्वजनिक लिंक के लिए"],
   invitationNew: ["Create an invitation", "निमंत्रण बनाएँ"],
   invitationWarning: [
     "Their browser first warns “Your connection is not private”, since this pool makes its own certificate.",
@@ -938,6 +1032,14 @@ export const TEXTS = {
     "You can use the pool now. To get a vote, ask a member to propose your admission.",
     "आप पूल अभी से इस्तेमाल कर सकते हैं। मताधिकार के लिए किसी सदस्य से अपनी सदस्यता का प्रस्ताव रखने को कहें।",
   ],
+  guestNote: [
+    "You are a guest, and guests have no vote. To become a member, ask an operator, or a member who can propose you.",
+    "आप अतिथि हैं, और अतिथियों का मत नहीं होता। सदस्य बनने के लिए किसी संचालक से कहें, या किसी सदस्य से जो आपका प्रस्ताव रख सके।",
+  ],
+  recordMembersOnly: [
+    "Only members can read the record, since it names people and their usage.",
+    "अभिलेख केवल सदस्य पढ़ सकते हैं, क्योंकि उसमें लोगों के नाम और उनका उपयोग है।",
+  ],
   issuedKeyNote: [
     "Another account issued this API key, so it cannot vote, propose or register a first signing key. Sign in with a key of your own.",
     "यह API कुंजी किसी और खाते ने जारी की है, इसलिए इससे मत देना, प्रस्ताव रखना या पहली हस्ताक्षर कुंजी दर्ज करना संभव नहीं। अपनी खुद की कुंजी से साइन इन करें।",
@@ -1031,6 +1133,11 @@ export const TEXTS = {
   entryReason: ["Reason: {reason}", "कारण: {reason}"],
   entryMinStages: ["Minimum number of stages: {count}", "चरणों की न्यूनतम संख्या: {count}"],
   entryOwner: ["Owner: {who}", "मालिक: {who}"],
+  entryAccounts: ["Accounts: {accounts}", "खाते: {accounts}"],
+  entryLockdownSince: [
+    "It covers the guests who joined since {when}.",
+    "यह {when} से जुड़े अतिथियों पर लागू है।",
+  ],
   entryInvitation: ["Invitation: {id}", "निमंत्रण: {id}"],
   entryOverrides: [
     "This overrides the vote on {proposals}.",
@@ -1210,6 +1317,26 @@ export const TEXTS = {
     "{by} claimed the credits that the machine {subject} earned before it had an owner.",
     "{by} ने वे क्रेडिट लिए जो मशीन {subject} ने मालिक तय होने से पहले कमाए थे।",
   ],
+  action_suspend: ["Accounts suspended: {subject}.", "निलंबित खाते: {subject}।"],
+  action_reinstate: ["Accounts reinstated: {subject}.", "बहाल किए गए खाते: {subject}।"],
+  action_admit_account: [
+    "Accounts admitted as members: {subject}.",
+    "सदस्य बनाए गए खाते: {subject}।",
+  ],
+  action_delete_account: ["Accounts deleted: {subject}.", "मिटाए गए खाते: {subject}।"],
+  action_expire_accounts: [
+    "Idle accounts expired: {subject}.",
+    "निष्क्रिय रहने से समाप्त खाते: {subject}।",
+  ],
+  action_block_address: ["The address block {subject} was added.", "पते पर रोक {subject} लगाई गई।"],
+  action_unblock_address: [
+    "The address block {subject} was removed.",
+    "पते पर रोक {subject} हटाई गई।",
+  ],
+  action_notice: ["The notice was set to: {value}", "यह सूचना लगाई गई: {value}"],
+  action_notice_removed: ["The notice was removed.", "सूचना हटाई गई।"],
+  action_lockdown: ["A lockdown started.", "लॉकडाउन शुरू हुआ।"],
+  action_end_lockdown: ["The lockdown ended.", "लॉकडाउन समाप्त हुआ।"],
 
   policySummary: ["The rules in plain words", "नियम, सीधे शब्दों में"],
   ruleAnonymous: [
@@ -1234,15 +1361,15 @@ export const TEXTS = {
     "कोरम सदस्य-संख्या के वर्गमूल का कम से कम {scale} गुना भी होता है; सदस्यों का बहुमत इससे कम हो तो बहुमत काफ़ी है।",
   ],
   ruleEmergency: [
-    "Operators can exclude a machine or revoke a key. Each such action is in the record, and a vote can overturn it.",
-    "संचालक किसी मशीन को बाहर या किसी कुंजी को रद्द कर सकते हैं। ऐसी हर कार्रवाई अभिलेख में दर्ज होती है और मतदान से पलटी जा सकती है।",
+    "Operators can exclude a machine, revoke a key, suspend an account or start a lockdown. Each such action is in the record, and a vote can overturn it.",
+    "संचालक किसी मशीन को बाहर कर सकते हैं, कुंजी रद्द कर सकते हैं, खाता निलंबित कर सकते हैं या लॉकडाउन लगा सकते हैं। ऐसा हर कदम अभिलेख में दर्ज होता है, और मतदान उसे पलट सकता है।",
   ],
   ruleLimits: ["{tier}: {limits}.", "{tier}: {limits}।"],
   limit: ["{value} {limit}", "{limit} {value}"],
   unlimited: ["no limits", "कोई सीमा नहीं"],
   ruleNoLogging: [
-    "Nobody logs what you write or what is answered.",
-    "आप जो लिखते हैं और जो उत्तर मिलता है, उसे कोई दर्ज नहीं करता।",
+    "Sahkar does not log what you write or what is answered, but the pool cannot check what a donor’s machine does with it.",
+    "सहकार आपका लिखा या उसका उत्तर लॉग नहीं करता, पर पूल यह नहीं जाँच सकता कि दाता की मशीन उसके साथ क्या करती है।",
   ],
   ruleNotice: [
     "Users get {notice} of notice before a model is withdrawn.",
@@ -1290,6 +1417,7 @@ export const TEXTS = {
   sections: ["Sections", "खंड"],
   section_overview: ["Overview", "सारांश"],
   section_people: ["People", "लोग"],
+  section_moderation: ["Moderation", "मॉडरेशन"],
   section_votes: ["Votes", "मतदान"],
   section_rules: ["Rules", "नियम"],
   section_members: ["Members", "सदस्य"],
@@ -1308,6 +1436,99 @@ export const TEXTS = {
     "दूसरी मशीन जोड़ें, ताकि एक बंद की जा सके",
   ],
   checkDone: ["done", "हो गया"],
+  checkOpen: ["Optional: open the pool to the public", "वैकल्पिक: पूल को सबके लिए खोलें"],
+  checkDescribe: ["Describe the pool, and give a contact", "पूल का परिचय और संपर्क दें"],
+  checkTerms: ["State the terms", "शर्तें लिखें"],
+  checkServed: ["Serve a model on members’ machines", "सदस्यों की मशीनों पर एक मॉडल चलाएँ"],
+  openPoolTitle: ["Open to the public", "सबके लिए खुला"],
+  openPoolExplanation: [
+    "In an open pool, anyone can chat, get a guest’s key and lend a machine. Guests have their own limits, and their machines serve a member only if the member chooses that.",
+    "खुले पूल में कोई भी बातचीत कर सकता है, अतिथि की कुंजी ले सकता है और मशीन दे सकता है। अतिथियों की अपनी सीमाएँ होती हैं, और उनकी मशीनें किसी सदस्य को तभी उत्तर देती हैं जब वह ऐसा चुने।",
+  ],
+  openPool: ["Open the pool", "पूल खोलें"],
+  poolIsOpen: [
+    "Anyone can sign up. To close the pool, turn off sign-up and requests without a key in the settings below.",
+    "कोई भी खाता बना सकता है। पूल बंद करने के लिए नीचे की सेटिंग में नए खाते और बिना कुंजी के अनुरोध बंद करें।",
+  ],
+  peopleSearch: ["Find a person", "व्यक्ति खोजें"],
+  peopleRole: ["Role", "भूमिका"],
+  peopleAllRoles: ["all", "सभी"],
+  peopleOnlySuspended: ["Only suspended accounts", "केवल निलंबित खाते"],
+  peopleNone: ["No account matches.", "ऐसा कोई खाता नहीं।"],
+  peopleOfInvitation: ["All accounts of the invitation {id}.", "निमंत्रण {id} के सभी खाते।"],
+  peopleInvitationRevoked: [
+    "Suspending or deleting them also revokes it.",
+    "उन्हें निलंबित करने या मिटाने से निमंत्रण भी रद्द होता है।",
+  ],
+  peopleShowAll: ["Show everyone", "सबको दिखाएँ"],
+  people_tier: ["Change tier", "श्रेणी बदलें"],
+  people_suspend: ["Suspend", "निलंबित करें"],
+  people_reinstate: ["Reinstate", "बहाल करें"],
+  people_admit: ["Admit", "सदस्य बनाएँ"],
+  people_delete: ["Delete", "मिटाएँ"],
+  people_admit_warning: [
+    "A member votes, and their machines serve other members. Their name enters the permanent record.",
+    "सदस्य मत देता है, और उसकी मशीनें दूसरे सदस्यों को उत्तर देती हैं। उसका नाम स्थायी अभिलेख में दर्ज होता है।",
+  ],
+  people_delete_warning: [
+    "Names, keys and machines are removed. This cannot be undone.",
+    "नाम, कुंजियाँ और मशीनें हट जाती हैं। इसे पलटा नहीं जा सकता।",
+  ],
+  roleName_guest: ["guest", "अतिथि"],
+  roleName_member: ["member", "सदस्य"],
+  roleName_operator: ["operator", "संचालक"],
+  roleName_service: ["service", "सेवा"],
+  tier: ["Tier", "श्रेणी"],
+  suspended: ["suspended", "निलंबित"],
+  suspensionReason: ["Reason that the person reads", "कारण, जो वह व्यक्ति पढ़ेगा"],
+  lastActive: ["active {when}", "सक्रिय: {when}"],
+  reportCount: ["reports: {count}", "शिकायतें: {count}"],
+  blockSignupNetwork: ["Block their sign-up network for", "जिस नेटवर्क से खाता बना, उस पर रोक"],
+  blockNone: ["no block", "कोई रोक नहीं"],
+  lockdown: ["Lockdown", "लॉकडाउन"],
+  lockdownIntro: [
+    "A lockdown ends a raid: it pauses guests’ sign-up, refuses requests without a key, and suspends the guests and guests’ machines that joined in the period you choose. Members are not affected.",
+    "लॉकडाउन सामूहिक दुरुपयोग को रोकता है: अतिथियों के नए खाते और बिना कुंजी के अनुरोध रुकते हैं, और चुनी हुई अवधि में जुड़े अतिथि और उनकी मशीनें निलंबित होती हैं। सदस्यों पर असर नहीं पड़ता।",
+  ],
+  lockdownStart: ["Start a lockdown", "लॉकडाउन लगाएँ"],
+  lockdownWithin: ["Suspend guests who joined in the last", "पिछली इस अवधि में जुड़े अतिथि निलंबित करें"],
+  lockdownAll: ["any period: all guests", "कोई भी अवधि: सभी अतिथि"],
+  lockdownActive: [
+    "The lockdown is on. Suspended accounts: {accounts}. Suspended machines: {machines}.",
+    "लॉकडाउन लागू है। निलंबित खाते: {accounts}। निलंबित मशीनें: {machines}।",
+  ],
+  lockdownEnd: ["End the lockdown", "लॉकडाउन हटाएँ"],
+  lockdownEndWarning: [
+    "These guests return, unless you first suspend or delete them under People.",
+    "ये अतिथि लौट आएँगे, जब तक आप पहले उन्हें लोगों की सूची में निलंबित न करें या न मिटाएँ।",
+  ],
+  notice: ["Notice", "सूचना"],
+  noticeText: [
+    "Text for users and donors; it also enters the record",
+    "उपयोगकर्ताओं और दाताओं के लिए पाठ; यह अभिलेख में भी दर्ज होता है",
+  ],
+  noticePublish: ["Show the notice", "सूचना दिखाएँ"],
+  noticeRemove: ["Remove the notice", "सूचना हटाएँ"],
+  reports: ["Reports", "शिकायतें"],
+  reportsIntro: [
+    "A report counts against every donor whose machine served the response, so it proves no fault. It contains no text.",
+    "शिकायत हर उस दाता पर गिनी जाती है जिसकी मशीन ने उत्तर दिया, इसलिए वह दोष सिद्ध नहीं करती। उसमें कोई पाठ नहीं होता।",
+  ],
+  reportsNone: ["No response has been reported.", "किसी उत्तर की शिकायत नहीं आई।"],
+  donor: ["Donor", "दाता"],
+  reporters: ["Reporters", "शिकायतकर्ता"],
+  lastReport: ["Latest", "सबसे नई"],
+  blocks: ["Address blocks", "पतों पर रोक"],
+  blocksIntro: [
+    "A block stops sign-ups, visitors and guests from a network until it expires. It never stops members.",
+    "रोक अपनी अवधि तक किसी नेटवर्क से नए खातों, आगंतुकों और अतिथियों को रोकती है। सदस्यों को कभी नहीं।",
+  ],
+  blockNetwork: ["Address or network", "पता या नेटवर्क"],
+  blockDuration: ["Duration", "अवधि"],
+  blockReason: ["Reason", "कारण"],
+  block: ["Block", "रोक लगाएँ"],
+  unblock: ["Unblock", "रोक हटाएँ"],
+  signupNetwork: ["A guest’s sign-up network", "वह नेटवर्क जिससे अतिथि ने खाता बनाया"],
   publishReplace: ["Replace the model of the same name", "इसी नाम के मॉडल की जगह लें"],
   youGave: ["What you gave", "आपका योगदान"],
   lentNow: ["Memory lent now", "अभी दी जा रही मेमोरी"],
@@ -1576,7 +1797,9 @@ export const TEXTS = {
   noLimit: ["no limit", "कोई सीमा नहीं"],
   tier_anonymous: ["Without a key", "बिना कुंजी"],
   tier_member: ["Members", "सदस्य"],
-  group_about: ["Name, description and contact", "नाम, परिचय और संपर्क"],
+  tier_guest: ["Guests", "अतिथि"],
+  group_guests: ["Guests", "अतिथि"],
+  group_about: ["Name, description, contact and terms", "नाम, परिचय, संपर्क और शर्तें"],
   group_signup: ["Sign-up without an invitation", "बिना निमंत्रण के खाता"],
   group_tiers: ["Access and rate limits", "कौन पूछ सकता है, और कितना"],
   group_pool: ["Machines, queue and models", "मशीनें, कतार और मॉडल"],
@@ -1593,6 +1816,19 @@ export const TEXTS = {
   rule_about_name: ["Pool name", "पूल का नाम"],
   rule_about_description: ["Pool description", "पूल का परिचय"],
   rule_about_contact: ["Operator’s contact", "संचालक का संपर्क"],
+  rule_about_terms: ["Terms, shown at sign-up", "शर्तें, जो खाता बनाते समय दिखती हैं"],
+  rule_guests_need_consent: [
+    "Guests’ machines serve a member only if the member chooses that",
+    "अतिथियों की मशीनें सदस्य को तभी उत्तर दें जब वह ऐसा चुने",
+  ],
+  rule_guests_tokens_per_day: [
+    "Tokens per day for all guests together",
+    "सभी अतिथियों के लिए कुल टोकन प्रतिदिन",
+  ],
+  rule_guests_idle_days: [
+    "Days without use after which a guest’s account expires",
+    "कितने दिन उपयोग न होने पर अतिथि का खाता समाप्त हो",
+  ],
   rule_alias: ["Models behind the name {alias}", "{alias} नाम के मॉडल"],
   rule_models_min_keep_alive_seconds: [
     "Shortest keep-alive that a request may ask for",

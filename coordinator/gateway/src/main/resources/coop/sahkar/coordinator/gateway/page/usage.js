@@ -14,7 +14,16 @@ const FIELDS = /** @type {const} */ ([
   "sessions",
 ]);
 
-export function Usage() {
+/** The limit that applies to each field. */
+const LIMITS = {
+  tokens_today: "tokens_per_day",
+  tokens_this_minute: "tokens_per_minute",
+  requests_this_minute: "requests_per_minute",
+  sessions: "concurrent_sessions",
+};
+
+/** @param {{ limits?: Record<string, number | null> }} props a limit is null if there is none */
+export function Usage({ limits }) {
   const usage = useFetch("v1/usage", POLL_MILLIS);
   const used = usage.value?.data[0] ?? {};
   return section(
@@ -22,10 +31,14 @@ export function Usage() {
     t("usage"),
     usage.error,
     h(Figures, {
-      figures: FIELDS.map((field) => [
-        t(`usage_${field}`),
-        usage.value ? formatNumber(used[field] ?? 0) : "…",
-      ]),
+      figures: FIELDS.map((field) => {
+        const name = t(`usage_${field}`);
+        const limit = limits?.[LIMITS[field]];
+        return [
+          limit ? t("usageLimit", { name, limit }) : name,
+          usage.value ? formatNumber(used[field] ?? 0) : "…",
+        ];
+      }),
     }),
   );
 }
