@@ -13,6 +13,7 @@ import java.util.function.Consumer;
  * @param membersInvite whether members, and not only operators, may invite machines
  * @param openSignup whether anyone may create a guest account without an invitation
  * @param guestMachines how many machines a guest account may add
+ * @param guests the rules for guests as a group
  * @param profile how the pool introduces itself
  * @param models model aliases and the keep-alive limit
  * @param tiers by name; always includes {@link #ANONYMOUS} and {@link #MEMBER}
@@ -22,6 +23,7 @@ public record AccessPolicy(
         boolean membersInvite,
         boolean openSignup,
         int guestMachines,
+        GuestPolicy guests,
         PoolProfile profile,
         ModelPolicy models,
         SortedMap<String, Tier> tiers) {
@@ -55,6 +57,10 @@ public record AccessPolicy(
                                     ANONYMOUS,
                                     new Tier(ANONYMOUS, 10, 0, 100_000, 1, 0))));
 
+    /** A new public pool that serves visitors, and at which anyone may sign up. */
+    public static final AccessPolicy OPEN =
+            PUBLIC.withAnonymous(true).withOpenSignup(true).readyForGuests();
+
     /**
      * Adds the required tiers if they are missing.
      *
@@ -77,6 +83,7 @@ public record AccessPolicy(
                 false,
                 false,
                 DEFAULT_GUEST_MACHINES,
+                GuestPolicy.NONE,
                 PoolProfile.EMPTY,
                 ModelPolicy.DEFAULT,
                 tiers);
@@ -86,6 +93,25 @@ public record AccessPolicy(
     public Tier tier(String name) {
         Tier found = tiers.get(name);
         return found == null ? tiers.getOrDefault(ANONYMOUS, Tier.unlimited(ANONYMOUS)) : found;
+    }
+
+    /** Returns a copy in which each rule for guests that is not set has its default. */
+    public AccessPolicy readyForGuests() {
+        SortedMap<String, Tier> all = new TreeMap<>(tiers);
+        all.putIfAbsent(GUEST, GuestPolicy.DEFAULT_TIER);
+        GuestPolicy defaults = GuestPolicy.DEFAULT;
+        return withTiers(all)
+                .withGuests(
+                        new GuestPolicy(
+                                defaults.needConsent(),
+                                guests.tokensPerDay() == 0
+                                        ? defaults.tokensPerDay()
+                                        : guests.tokensPerDay(),
+                                guests.idleDays() == 0 ? defaults.idleDays() : guests.idleDays()));
+    }
+
+    public AccessPolicy withGuests(GuestPolicy value) {
+        return with(builder -> builder.guests = value);
     }
 
     public AccessPolicy withAnonymous(boolean value) {
@@ -128,6 +154,7 @@ public record AccessPolicy(
         boolean membersInvite;
         boolean openSignup;
         int guestMachines;
+        GuestPolicy guests;
         PoolProfile profile;
         ModelPolicy models;
         SortedMap<String, Tier> tiers;
@@ -137,6 +164,7 @@ public record AccessPolicy(
             membersInvite = from.membersInvite();
             openSignup = from.openSignup();
             guestMachines = from.guestMachines();
+            guests = from.guests();
             profile = from.profile();
             models = from.models();
             tiers = from.tiers();
@@ -144,7 +172,14 @@ public record AccessPolicy(
 
         AccessPolicy build() {
             return new AccessPolicy(
-                    anonymous, membersInvite, openSignup, guestMachines, profile, models, tiers);
+                    anonymous,
+                    membersInvite,
+                    openSignup,
+                    guestMachines,
+                    guests,
+                    profile,
+                    models,
+                    tiers);
         }
     }
 }

@@ -10,16 +10,55 @@ package coop.sahkar.governance;
  * @param createdAtMillis Unix time
  * @param signedUp whether its holder created it by sign-up, which includes the right to add
  *     machines
+ * @param suspension why it is suspended; empty if it is not
  */
 public record Account(
-        String id, String name, Role role, String tier, long createdAtMillis, boolean signedUp) {
+        String id,
+        String name,
+        Role role,
+        String tier,
+        long createdAtMillis,
+        boolean signedUp,
+        String suspension,
+        GuestDetails guest) {
     public static final String NAME_REGEX = "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}";
 
     /** The reserved name of the co-operative's own account. */
     public static final String COMMONS = "commons";
 
+    /** The prefix of generated account ids. */
+    public static final String ID_PREFIX = "acct-";
+
+    /** Returns the name under which the ledger and the public record know the account. */
+    public String recordName() {
+        return guest.pseudonymous() ? id : name;
+    }
+
     public Account withRole(Role other) {
-        return new Account(id, name, other, tier, createdAtMillis, signedUp);
+        return new Account(id, name, other, tier, createdAtMillis, signedUp, suspension, guest);
+    }
+
+    public Account withTier(String other) {
+        return new Account(id, name, role, other, createdAtMillis, signedUp, suspension, guest);
+    }
+
+    public Account withSuspension(String reason) {
+        return new Account(id, name, role, tier, createdAtMillis, signedUp, reason, guest);
+    }
+
+    public Account withGuest(GuestDetails details) {
+        return new Account(id, name, role, tier, createdAtMillis, signedUp, suspension, details);
+    }
+
+    /** Creates an account that is not suspended, and has no guest's details. */
+    public Account(
+            String id,
+            String name,
+            Role role,
+            String tier,
+            long createdAtMillis,
+            boolean signedUp) {
+        this(id, name, role, tier, createdAtMillis, signedUp, "", GuestDetails.NONE);
     }
 
     /** Creates an account on an operator's request. */

@@ -4,6 +4,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
@@ -24,14 +25,16 @@ public record AccountRegistry(
         SortedMap<String, Account> accounts,
         SortedMap<String, ApiKey> keys,
         DailyUsage dayUsage,
-        SortedMap<String, Invitation> invitations) {
+        SortedMap<String, Invitation> invitations,
+        Moderation moderation) {
     public static final AccountRegistry EMPTY =
             new AccountRegistry(
                     AccessPolicy.DEFAULT,
                     new TreeMap<>(),
                     new TreeMap<>(),
                     DailyUsage.NONE,
-                    new TreeMap<>());
+                    new TreeMap<>(),
+                    Moderation.NONE);
 
     public AccountRegistry {
         accounts = Collections.unmodifiableSortedMap(accounts);
@@ -41,6 +44,11 @@ public record AccountRegistry(
 
     public Optional<Account> findByName(String name) {
         return accounts.values().stream().filter(a -> a.name().equals(name)).findFirst();
+    }
+
+    /** Finds the account that the ledger or the public record calls by this name. */
+    public Optional<Account> findByRecordName(String name) {
+        return Optional.ofNullable(accounts.get(name)).or(() -> findByName(name));
     }
 
     public Optional<ApiKey> findKey(String id) {
@@ -79,14 +87,30 @@ public record AccountRegistry(
         return account == null ? accountId : account.name();
     }
 
+    /** Like {@link #nameOf}, for the ledger and the public record. */
+    public String recordNameOf(String accountId) {
+        Account account = accounts.get(accountId);
+        return account == null ? accountId : account.recordName();
+    }
+
+    /** Returns the ids of the accounts that have an active member's or operator's key. */
+    public SortedSet<String> vouchedFor() {
+        SortedSet<String> ids = withActiveKey(Role.MEMBER);
+        ids.addAll(operators());
+        return ids;
+    }
+
     /** Whether any account has an active operator key. */
     public boolean hasOperator() {
         return keys.values().stream().anyMatch(key -> grants(key, Role.OPERATOR));
     }
 
     private boolean grants(ApiKey key, Role role) {
+        if (!key.isActive() || key.role().orElse(role) != role) {
+            return false;
+        }
         Account account = accounts.get(key.accountId());
-        return key.isActive() && account != null && key.roleFor(account) == role;
+        return account != null && key.roleFor(account) == role;
     }
 
     /** An account's keys, oldest first. */
@@ -105,14 +129,22 @@ public record AccountRegistry(
 
     /** Returns a copy with another access policy. */
     public AccountRegistry with(AccessPolicy other) {
-        return new AccountRegistry(other, accounts, keys, dayUsage, invitations);
+        return new AccountRegistry(other, accounts, keys, dayUsage, invitations, moderation);
     }
 
     /** Returns a copy with the account added or replaced. */
     public AccountRegistry with(Account account) {
+        return withAccounts(List.of(account));
+    }
+
+    /** Returns a copy with the accounts added or replaced. */
+    public AccountRegistry withAccounts(List<Account> changed) {
+        if (changed.isEmpty()) {
+            return this;
+        }
         SortedMap<String, Account> updated = new TreeMap<>(accounts);
-        updated.put(account.id(), account);
-        return new AccountRegistry(access, updated, keys, dayUsage, invitations);
+        changed.forEach(account -> updated.put(account.id(), account));
+        return new AccountRegistry(access, updated, keys, dayUsage, invitations, moderation);
     }
 
     /** Returns a copy with the key added or replaced. */
@@ -124,7 +156,7 @@ public record AccountRegistry(
     public AccountRegistry withKeys(List<ApiKey> changed) {
         SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
         changed.forEach(key -> updated.put(key.hash(), key));
-        return new AccountRegistry(access, accounts, updated, dayUsage, invitations);
+        return new AccountRegistry(access, accounts, updated, dayUsage, invitations, moderation);
     }
 
     /** Returns a copy with the newer usage merged in, ignoring unknown accounts. */
@@ -136,27 +168,50 @@ public record AccountRegistry(
                 accounts,
                 keys,
                 dayUsage.with(new DailyUsage(newer.day(), known)),
-                invitations);
+                invitations,
+                moderation);
     }
 
     /** Returns a copy with the invitation added or replaced. */
     public AccountRegistry with(Invitation invitation) {
         SortedMap<String, Invitation> updated = new TreeMap<>(invitations);
         updated.put(invitation.hash(), invitation);
-        return new AccountRegistry(access, accounts, keys, dayUsage, updated);
+        return new AccountRegistry(access, accounts, keys, dayUsage, updated, moderation);
     }
 
     /** Returns a copy without the invitation. */
     public AccountRegistry without(Invitation invitation) {
         SortedMap<String, Invitation> updated = new TreeMap<>(invitations);
         updated.remove(invitation.hash());
-        return new AccountRegistry(access, accounts, keys, dayUsage, updated);
+        return new AccountRegistry(access, accounts, keys, dayUsage, updated, moderation);
     }
 
     /** Returns a copy without the key. */
     public AccountRegistry without(ApiKey key) {
         SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
         updated.remove(key.hash());
-        return new AccountRegistry(access, accounts, updated, dayUsage, invitations);
+        return new AccountRegistry(access, accounts, updated, dayUsage, invitations, moderation);
+    }
+
+    /** Returns a copy without these accounts, their keys and their usage. */
+    public AccountRegistry withoutAccounts(Set<String> ids) {
+        SortedMap<String, Account> otherAccounts = new TreeMap<>(accounts);
+        SortedMap<String, ApiKey> otherKeys = new TreeMap<>(keys);
+        SortedMap<String, Long> otherTokens = new TreeMap<>(dayUsage.tokens());
+        ids.forEach(otherAccounts::remove);
+        ids.forEach(otherTokens::remove);
+        otherKeys.values().removeIf(key -> ids.contains(key.accountId()));
+        return new AccountRegistry(
+                access,
+                otherAccounts,
+                otherKeys,
+                new DailyUsage(dayUsage.day(), otherTokens),
+                invitations,
+                moderation);
+    }
+
+    /** Returns a copy with other measures against abuse. */
+    public AccountRegistry with(Moderation other) {
+        return new AccountRegistry(access, accounts, keys, dayUsage, invitations, other);
     }
 }

@@ -53,10 +53,14 @@ public record Invitation(
     }
 
     private boolean creatorMayInvite(AccountRegistry registry) {
+        Account creator = registry.accounts().get(createdBy);
+        if (creator != null && !creator.suspension().isEmpty()) {
+            return false;
+        }
         return createdBy.equals(BY_HOST)
                 || createdBy.equals(BY_FOUNDING)
                 || registry.hasActiveKey(createdBy, Role.OPERATOR)
-                || (role == Role.MEMBER
+                || (role != Role.OPERATOR
                         && registry.access().membersInvite()
                         && registry.hasActiveKey(createdBy, Role.MEMBER));
     }

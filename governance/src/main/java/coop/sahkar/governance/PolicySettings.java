@@ -30,16 +30,26 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     private static final String MEMBERS_INVITE = "members_invite";
     private static final String SIGNUP_OPEN = "signup.open";
     private static final String GUEST_MACHINES = "signup.guest_machines";
+    private static final String NEED_CONSENT = "guests.need_consent";
+    private static final String GUEST_TOKENS = "guests.tokens_per_day";
+    private static final String IDLE_DAYS = "guests.idle_days";
     private static final String ABOUT = "about.";
     private static final String ABOUT_NAME = ABOUT + "name";
     private static final String ABOUT_DESCRIPTION = ABOUT + "description";
     private static final String ABOUT_CONTACT = ABOUT + "contact";
+    private static final String ABOUT_TERMS = ABOUT + "terms";
     private static final String ALIASES = "aliases.";
     private static final String MIN_KEEP_ALIVE = "models.min_keep_alive_seconds";
     private static final int MAX_GUEST_MACHINES = 32;
     private static final String NONE = "none";
     private static final Set<String> BOOLEAN_SETTINGS =
-            Set.of(ANONYMOUS, MEMBERS_INVITE, SIGNUP_OPEN, MEMBERS_DECIDE, CACHE_ON_DISK);
+            Set.of(
+                    ANONYMOUS,
+                    MEMBERS_INVITE,
+                    SIGNUP_OPEN,
+                    NEED_CONSENT,
+                    MEMBERS_DECIDE,
+                    CACHE_ON_DISK);
 
     /** All current settings, in display order. */
     public Map<String, String> all() {
@@ -48,9 +58,13 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         all.put(MEMBERS_INVITE, access.membersInvite() ? "on" : "off");
         all.put(SIGNUP_OPEN, access.openSignup() ? "on" : "off");
         all.put(GUEST_MACHINES, Integer.toString(access.guestMachines()));
+        all.put(NEED_CONSENT, access.guests().needConsent() ? "on" : "off");
+        all.put(GUEST_TOKENS, Long.toString(access.guests().tokensPerDay()));
+        all.put(IDLE_DAYS, Integer.toString(access.guests().idleDays()));
         all.put(ABOUT_NAME, access.profile().name());
         all.put(ABOUT_DESCRIPTION, access.profile().description());
         all.put(ABOUT_CONTACT, access.profile().contact());
+        all.put(ABOUT_TERMS, access.profile().terms());
         access.models()
                 .aliases()
                 .forEach((alias, models) -> all.put(ALIASES + alias, String.join(",", models)));
@@ -81,7 +95,7 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
     public static String normalize(String name, String text) {
         String value = text.strip();
         if (name.startsWith(ABOUT)) {
-            return value;
+            return name.equals(ABOUT_TERMS) ? value.replaceAll("\\s+", " ") : value;
         }
         if (BOOLEAN_SETTINGS.contains(name)) {
             return SettingParser.parseBoolean(value).map(on -> on ? "on" : "off").orElse(value);
@@ -106,9 +120,14 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
             return SettingParser.parseBytes(value);
         }
         OptionalLong millis = SettingParser.parseMillis(value);
-        long unit = name.endsWith("_minutes") ? 60_000 : name.endsWith("_seconds") ? 1_000 : 1;
+        long unit =
+                name.endsWith("_days")
+                        ? 86_400_000
+                        : name.endsWith("_minutes")
+                                ? 60_000
+                                : name.endsWith("_seconds") ? 1_000 : 1;
         boolean convertible =
-                name.matches(".*_(millis|seconds|minutes)") && millis.orElse(1) % unit == 0;
+                name.matches(".*_(millis|seconds|minutes|days)") && millis.orElse(1) % unit == 0;
         return convertible && millis.isPresent()
                 ? OptionalLong.of(millis.getAsLong() / unit)
                 : OptionalLong.empty();
@@ -146,6 +165,35 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
         return new PolicySettings(policy, withAccessValue(name, value), votes);
     }
 
+    /**
+     * Returns the settings that {@link AccessPolicy#readyForGuests} changes, with their new values.
+     */
+    public Map<String, String> guestDefaults() {
+        Map<String, String> present = all();
+        Map<String, String> defaults =
+                new PolicySettings(policy, access.readyForGuests(), votes).all();
+        defaults.entrySet()
+                .removeIf(setting -> setting.getValue().equals(present.get(setting.getKey())));
+        return defaults;
+    }
+
+    /**
+     * Returns the defaults that go with a change, if it opens sign-up or creates the guests' tier.
+     *
+     * @param changes normalized values by name; they take precedence
+     */
+    public Map<String, String> defaultsFor(Map<String, String> changes) {
+        String tier = TIERS + AccessPolicy.GUEST + ".";
+        boolean opens = !access.openSignup() && "on".equals(changes.get(SIGNUP_OPEN));
+        if (!opens && changes.keySet().stream().noneMatch(name -> name.startsWith(tier))) {
+            return Map.of();
+        }
+        Map<String, String> defaults = guestDefaults();
+        defaults.keySet()
+                .removeIf(name -> changes.containsKey(name) || !(opens || name.startsWith(tier)));
+        return defaults;
+    }
+
     private AccessPolicy withAccessValue(String name, String value) {
         return switch (name) {
             case ANONYMOUS -> access.withAnonymous(parseBoolean(name, value));
@@ -163,6 +211,25 @@ public record PolicySettings(Policy policy, AccessPolicy access, VotingRules vot
                                                     name,
                                                     value,
                                                     ModelPolicy.MAX_KEEP_ALIVE_SECONDS))));
+            case NEED_CONSENT ->
+                    access.withGuests(access.guests().withNeedConsent(parseBoolean(name, value)));
+            case GUEST_TOKENS ->
+                    access.withGuests(
+                            access.guests()
+                                    .withTokensPerDay(
+                                            value.equals(NONE)
+                                                    ? 0
+                                                    : parseNumber(name, value, Tier.MAX_PER_DAY)));
+            case IDLE_DAYS ->
+                    access.withGuests(
+                            access.guests()
+                                    .withIdleDays(
+                                            Math.toIntExact(
+                                                    parseNumber(
+                                                            name,
+                                                            value,
+                                                            GuestPolicy.MAX_IDLE_DAYS))));
+            case ABOUT_TERMS -> access.withProfile(access.profile().withTerms(value));
             case ABOUT_NAME -> access.withProfile(access.profile().withName(value));
             case ABOUT_DESCRIPTION -> access.withProfile(access.profile().withDescription(value));
             case ABOUT_CONTACT -> access.withProfile(access.profile().withContact(value));

@@ -11,7 +11,7 @@ public enum Role {
     MEMBER,
     /** A program that may only request completions. */
     SERVICE,
-    /** A person who signed up without an invitation: a member who neither votes nor invites. */
+    /** A person for whom no member vouches, and who neither votes nor invites. */
     GUEST;
 
     /** Whether this role takes part in the co-operative's decisions. */

@@ -19,7 +19,7 @@ public record Tier(
         int contextTokens) {
 
     private static final int MAX_PER_MINUTE = 1_000_000_000;
-    private static final long MAX_PER_DAY = 1_000_000_000_000L;
+    static final long MAX_PER_DAY = 1_000_000_000_000L;
     private static final int MAX_SESSIONS = 1 << 16;
     private static final int MAX_CONTEXT = 1 << 20;
 

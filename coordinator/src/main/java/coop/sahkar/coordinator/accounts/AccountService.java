@@ -53,6 +53,7 @@ public final class AccountService extends AdminServiceBase {
 
     private final AssemblyService assembly;
     private final MemberService members;
+    private final ModerationService moderation;
     private final AttemptLimiter guestKeys;
 
     /** The reason for a refusal. */
@@ -105,6 +106,7 @@ public final class AccountService extends AdminServiceBase {
         super(log, random, unixMillis);
         this.members = new MemberService(log, random, unixMillis);
         this.assembly = new AssemblyService(members);
+        this.moderation = new ModerationService(log, random, unixMillis);
         this.guestKeys =
                 new AttemptLimiter(
                         MAX_GUEST_KEYS_PER_HOUR,
@@ -116,6 +118,11 @@ public final class AccountService extends AdminServiceBase {
     /** Returns the service for signing keys and signed statements. */
     public MemberService members() {
         return members;
+    }
+
+    /** Returns the service for the notice, the lockdown, address blocks and reports. */
+    public ModerationService moderation() {
+        return moderation;
     }
 
     /** Returns the service for member votes and worker exclusion. */
@@ -256,7 +263,7 @@ public final class AccountService extends AdminServiceBase {
             Optional<Role> initialRole = isNew ? role : Optional.empty();
             ChangeAccount change =
                     new ChangeAccount(
-                            "acct-" + randomId(),
+                            Account.ID_PREFIX + randomId(),
                             accountName,
                             initialRole,
                             tier,
@@ -292,11 +299,16 @@ public final class AccountService extends AdminServiceBase {
      */
     public List<KeyListing> listKeys(Caller caller) {
         AccountRegistry accounts = log.latest().accounts();
-        return accounts.accounts().values().stream()
-                .filter(account -> caller.isOperator() || account.id().equals(caller.account()))
-                .sorted(Comparator.comparing(Account::name))
-                .flatMap(account ->
-                        accounts.keysOf(account.id()).stream().map(key -> listing(key, account)))
+        return accounts.keys().values().stream()
+                .filter(key -> caller.isOperator() || key.accountId().equals(caller.account()))
+                .map(key ->
+                        listing(
+                                key,
+                                Objects.requireNonNull(accounts.accounts().get(key.accountId()))))
+                .sorted(
+                        Comparator.comparing((KeyListing one) -> one.account().name())
+                                .thenComparingLong(one -> one.key().createdAtMillis())
+                                .thenComparing(one -> one.key().id()))
                 .toList();
     }
 
@@ -342,7 +354,7 @@ public final class AccountService extends AdminServiceBase {
      */
     public PolicySettings changePolicy(
             Caller caller, List<Setting> changes, List<Setting> expected) {
-        List<Setting> settings = normalize(changes);
+        List<Setting> settings = withDefaults(changes);
         settings.forEach(
                 setting -> requireFeatureLevel(FeatureLevel.requiredForSetting(setting.name())));
         settings.forEach(setting -> requireValidAlias(setting.name(), setting.value()));
@@ -352,14 +364,6 @@ public final class AccountService extends AdminServiceBase {
             replacePolicy(settings, expected);
         }
         return policy();
-    }
-
-    private static List<Setting> normalize(List<Setting> changes) {
-        return changes.stream()
-                .map(item ->
-                        new Setting(
-                                item.name(), PolicySettings.normalize(item.name(), item.value())))
-                .toList();
     }
 
     /** Replaces the whole policy; the fallback while older releases are in the pool. */

@@ -4,10 +4,15 @@ import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.governance.PolicySettings;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HexFormat;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
@@ -23,6 +28,8 @@ public abstract sealed class AdminServiceBase
                 InvitationService,
                 MachineService,
                 MemberService,
+                ModerationService,
+                PeopleService,
                 SignupService {
     private static final int ID_BYTES = 8;
 
@@ -92,6 +99,33 @@ public abstract sealed class AdminServiceBase
                                         setting));
             }
         }
+    }
+
+    /**
+     * Normalizes a change of the policy, and puts the guests' defaults that go with it in front.
+     */
+    final List<Setting> withDefaults(List<Setting> changes) {
+        List<Setting> settings = new ArrayList<>(normalize(changes));
+        Map<String, String> values = new LinkedHashMap<>();
+        settings.forEach(setting -> values.put(setting.name(), setting.value()));
+        if (log.state().cluster().managesGuests()) {
+            settings.addAll(0, toSettings(log.state().settings().defaultsFor(values)));
+        }
+        return settings;
+    }
+
+    static List<Setting> toSettings(Map<String, String> values) {
+        return values.entrySet().stream()
+                .map(value -> new Setting(value.getKey(), value.getValue()))
+                .toList();
+    }
+
+    static List<Setting> normalize(List<Setting> changes) {
+        return changes.stream()
+                .map(item ->
+                        new Setting(
+                                item.name(), PolicySettings.normalize(item.name(), item.value())))
+                .toList();
     }
 
     /** Returns sixteen random hex digits. */

@@ -2,15 +2,19 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.datafolder.HostKey;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.Role;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.tls.HalfOpen;
 import java.net.InetAddress;
 import java.util.List;
+import java.util.Optional;
+import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +50,7 @@ public final class ApiKeyAuthenticator {
 
     private final ReplicatedLog log;
     private final String hostKeyHash;
+    private final AddressBlocks blocks;
 
     /** The result of authenticating a request. */
     public sealed interface Result {
@@ -60,10 +65,12 @@ public final class ApiKeyAuthenticator {
      * Creates the authenticator.
      *
      * @param hostKeyHash the hash of this coordinator's {@link HostKey}; empty if there is none
+     * @param unixMillis the clock by which address blocks expire
      */
-    public ApiKeyAuthenticator(ReplicatedLog log, String hostKeyHash) {
+    public ApiKeyAuthenticator(ReplicatedLog log, String hostKeyHash, LongSupplier unixMillis) {
         this.log = log;
         this.hostKeyHash = hostKeyHash;
+        this.blocks = new AddressBlocks(unixMillis);
     }
 
     /**
@@ -77,15 +84,17 @@ public final class ApiKeyAuthenticator {
             @Nullable String authorization, @Nullable String apiKey, InetAddress address) {
         String key = presentedKey(authorization, apiKey);
         if (!key.isEmpty()) {
-            return authenticateKey(key);
+            return authenticateKey(key, address);
         }
         if (log.ageMillis() > MAX_STALENESS_MILLIS) {
             return staleStateRefusal();
         }
         AccessPolicy access = log.state().accounts().access();
         return access.anonymous()
-                ? new Result.Accepted(
-                        Caller.anonymous(network(address), access.tier(AccessPolicy.ANONYMOUS)))
+                ? accept(
+                        Caller.anonymous(network(address), access.tier(AccessPolicy.ANONYMOUS)),
+                        Long.MAX_VALUE,
+                        address)
                 : KEY_MISSING;
     }
 
@@ -107,7 +116,7 @@ public final class ApiKeyAuthenticator {
                 .orElse("");
     }
 
-    private Result authenticateKey(String key) {
+    private Result authenticateKey(String key, InetAddress address) {
         String hash = ApiKeyFormat.hash(key);
         if (ApiKeyFormat.hashesEqual(hash, hostKeyHash)) {
             return new Result.Accepted(Caller.host());
@@ -123,9 +132,34 @@ public final class ApiKeyAuthenticator {
         Account account = accounts.accounts().get(stored.accountId());
         if (!stored.isActive() || account == null) {
             return refused(
-                    "This API key was revoked; ask for a new one, or run 'sahkar member recover' on a registered device.");
+                    stored.role().equals(Optional.of(Role.GUEST))
+                            ? "This API key was revoked; use another, or sign in with your recovery code."
+                            : "This API key was revoked; ask for a new one, or run 'sahkar member recover' on a registered device.");
         }
-        return new Result.Accepted(Caller.of(account, stored, accounts.tierOf(account.id())));
+        Caller caller = Caller.of(account, stored, accounts.tierOf(account.id()));
+        return accept(
+                account.suspension().isEmpty()
+                        ? caller
+                        : caller.withSuspension(Suspensions.ofAccount(accounts, account)),
+                account.createdAtMillis(),
+                address);
+    }
+
+    /** Applies the rules for visitors and guests. */
+    private Result accept(Caller caller, long joinedAtMillis, InetAddress address) {
+        if (caller.isVouched() || !caller.suspension().isEmpty()) {
+            return new Result.Accepted(caller);
+        }
+        PoolState state = log.state();
+        Caller checked =
+                caller.withSuspension(
+                        Suspensions.ofLockdown(state.accounts(), joinedAtMillis)
+                                .or(() -> blocks.refusal(state, address))
+                                .orElse(""));
+        return new Result.Accepted(
+                state.accounts().access().guests().needConsent() && caller.servedBy().isEmpty()
+                        ? checked.servedByAnyone()
+                        : checked);
     }
 
     private static Result staleStateRefusal() {

@@ -11,11 +11,11 @@ import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.command.Command.OpenProposal;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.WorkerRemoval;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
-import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.record.MissingSegmentException;
 import coop.sahkar.governance.record.ProvenEntry;
 import coop.sahkar.governance.record.RecordReader;
@@ -100,11 +100,12 @@ public final class AssemblyService extends AdminServiceBase {
         requested.forEach(
                 change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
         List<Change> changes =
-                requested.stream()
-                        .map(change ->
-                                new Change(
-                                        change.name(),
-                                        PolicySettings.normalize(change.name(), change.value())))
+                withDefaults(
+                                requested.stream()
+                                        .map(change -> new Setting(change.name(), change.value()))
+                                        .toList())
+                        .stream()
+                        .map(setting -> new Change(setting.name(), setting.value()))
                         .toList();
         changes.forEach(change -> requireValidAlias(change.name(), change.value()));
         Proposal proposal =

@@ -23,7 +23,9 @@ import java.util.Optional;
  * @param key the request's API key; empty for anonymous callers and the host key
  * @param reason why the caller makes this request, for the public record; may be empty
  * @param servedBy the names of the accounts whose workers may serve this request: the key's list,
- *     narrowed by the request; empty for any worker
+ *     narrowed by the request; see {@code WorkerStandings#allows}
+ * @param servedByDefault whether that list is the pool's default, which the caller has not chosen
+ * @param suspension why the caller is refused; empty if it is not
  * @param node whether a caller without a key is one of the pool's nodes, which see the names of
  *     machines
  * @param local whether the request comes from a program on the coordinator's machine, and not
@@ -38,6 +40,8 @@ public record Caller(
         Optional<ApiKey> key,
         String reason,
         List<String> servedBy,
+        boolean servedByDefault,
+        String suspension,
         boolean node,
         boolean local) {
 
@@ -59,6 +63,8 @@ public record Caller(
                 "",
                 List.of(),
                 false,
+                "",
+                false,
                 false);
     }
 
@@ -73,13 +79,26 @@ public record Caller(
                 "",
                 key.servedBy(),
                 false,
+                "",
+                false,
                 false);
     }
 
     /** Returns this caller with the reason that the public record will show for its action. */
     public Caller withReason(String text) {
         return new Caller(
-                account, name, authenticated, role, tier, key, text.strip(), servedBy, node, local);
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                text.strip(),
+                servedBy,
+                servedByDefault,
+                suspension,
+                node,
+                local);
     }
 
     /** Identifies this caller in the public record. */
@@ -89,19 +108,93 @@ public record Caller(
 
     Caller withServedBy(List<String> accounts) {
         return new Caller(
-                account, name, authenticated, role, tier, key, reason, accounts, node, local);
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                accounts,
+                false,
+                suspension,
+                node,
+                local);
+    }
+
+    /** Returns this visitor or guest with the default of a pool in which guests need consent. */
+    Caller servedByAnyone() {
+        return new Caller(
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                List.of(ServedBy.ANYONE),
+                true,
+                suspension,
+                node,
+                local);
+    }
+
+    /**
+     * Returns this caller for a request with tools, which guests' workers serve only by explicit
+     * choice.
+     */
+    public Caller forTools() {
+        return servedByDefault ? withServedBy(List.of()) : this;
+    }
+
+    Caller withSuspension(String text) {
+        return new Caller(
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                servedBy,
+                servedByDefault,
+                text,
+                node,
+                local);
     }
 
     /** Returns this caller as one of the pool's nodes. */
     public Caller asNode() {
         return new Caller(
-                account, name, authenticated, role, tier, key, reason, servedBy, true, local);
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                servedBy,
+                servedByDefault,
+                suspension,
+                true,
+                local);
     }
 
     /** Returns this caller as a program on the coordinator's machine. */
     public Caller asLocal() {
         return new Caller(
-                account, name, authenticated, role, tier, key, reason, servedBy, node, true);
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                servedBy,
+                servedByDefault,
+                suspension,
+                node,
+                true);
     }
 
     static Caller anonymous(String address, Tier tier) {
@@ -123,6 +216,15 @@ public record Caller(
      */
     public String cacheOwner() {
         return servedBy.isEmpty() ? account : account + servedBy;
+    }
+
+    public boolean isGuest() {
+        return role == Role.GUEST;
+    }
+
+    /** True for members, operators, services and the host key; false for guests and visitors. */
+    public boolean isVouched() {
+        return authenticated && !isGuest();
     }
 
     public boolean isOperator() {

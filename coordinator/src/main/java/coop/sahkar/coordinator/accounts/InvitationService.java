@@ -1,13 +1,17 @@
 package coop.sahkar.coordinator.accounts;
 
+import com.google.common.base.Joiner;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.CreateInvitation;
 import coop.sahkar.coordinator.state.command.Command.RevokeInvitation;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Invitation;
@@ -20,6 +24,7 @@ import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -79,18 +84,21 @@ public final class InvitationService extends AdminServiceBase {
     /**
      * Creates an invitation.
      *
-     * @param role {@code member} or {@code operator}
+     * @param role {@code guest}, {@code member} or {@code operator}
      */
     public Created create(Caller caller, String baseUrl, String role, int days, int uses) {
         Role granted =
                 Role.fromLabel(role)
-                        .filter(Role::votes)
+                        .filter(known -> known != Role.SERVICE)
                         .orElseThrow(() ->
                                 new RefusedException(
                                         Reason.INVALID,
-                                        "An invitation's role is member or operator."));
+                                        "An invitation's role is guest, member or operator."));
         if (granted == Role.OPERATOR) {
             AccountService.requireOperator(caller, "invites operators");
+        }
+        if (granted == Role.GUEST) {
+            prepareForGuests(caller);
         }
         if (!caller.isOperator()) {
             created.acquire(caller.account());
@@ -102,6 +110,24 @@ public final class InvitationService extends AdminServiceBase {
                 granted,
                 days,
                 uses);
+    }
+
+    /** A closed pool gets the guests' defaults before its first guest. */
+    private void prepareForGuests(Caller caller) {
+        requireFeatureLevel(FeatureLevel.GUESTS);
+        PoolState state = log.latest();
+        AccessPolicy access = state.accounts().access();
+        if (access.openSignup() || access.guests().needConsent() || !state.guests().isEmpty()) {
+            return;
+        }
+        Map<String, String> defaults = state.settings().guestDefaults();
+        if (!caller.isOperator() || state.assembly().rules().membersDecide()) {
+            throw new RefusedException(
+                    Reason.INVALID,
+                    "This pool has no rules for guests yet. Have its policy changed first: %s."
+                            .formatted(Joiner.on(' ').withKeyValueSeparator('=').join(defaults)));
+        }
+        act(caller, new Command.ChangePolicy(toSettings(defaults), List.of()));
     }
 
     /**

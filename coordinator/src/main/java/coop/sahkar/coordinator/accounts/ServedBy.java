@@ -4,19 +4,28 @@ import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Account;
 import coop.sahkar.proto.Limits;
 import java.util.List;
+import java.util.Locale;
+import java.util.stream.Stream;
 
 /**
  * Validates {@code served_by}, the list of accounts whose workers may serve a key or a request.
  *
- * <p>Internally the empty list means "any worker", so no method here ever returns it: a list that
- * names no account is an error.
+ * <p>Internally the empty list means "the pool's default", so no method here ever returns it: a
+ * list that names no account is an error.
  */
 public final class ServedBy {
     /** The field's name in JSON and protobuf. */
     public static final String FIELD = "served_by";
+
+    /** The entry for the workers of all members. No account name can match it. */
+    public static final String MEMBERS = WorkerStandings.MEMBERS;
+
+    /** The entry for all workers, including those of guests. It never widens a key's list. */
+    public static final String ANYONE = WorkerStandings.ANYONE;
 
     private ServedBy() {}
 
@@ -26,14 +35,14 @@ public final class ServedBy {
      * @throws RefusedException if the list is invalid or no account is left
      */
     public static Caller narrow(PoolState state, Caller caller, List<String> requested) {
-        return caller.withServedBy(narrow(state, caller.servedBy(), requested));
+        return caller.withServedBy(narrow(state, caller.forTools().servedBy(), requested));
     }
 
     /** Returns the sorted names of the requested accounts that {@code allowed} permits. */
     static List<String> narrow(PoolState state, List<String> allowed, List<String> requested) {
         if (requested.isEmpty() || requested.size() > Limits.MAX_SERVED_BY) {
             throw invalid(
-                    "served_by must name 1 to %d accounts; leave it out to allow any worker."
+                    "served_by must name 1 to %d accounts; leave it out for the pool's default."
                             .formatted(Limits.MAX_SERVED_BY));
         }
         // An older coordinator would ignore the restriction in a key or a ticket.
@@ -42,9 +51,10 @@ public final class ServedBy {
                     "Not every coordinator of the pool supports served_by yet; upgrade them to this release first, and wait a moment.");
         }
         List<String> names =
-                requested.stream()
-                        .map(name -> accountName(state, name.strip()))
-                        .filter(name -> allowed.isEmpty() || allowed.contains(name))
+                intersect(
+                                state,
+                                allowed,
+                                requested.stream().map(name -> entry(state, name.strip())).toList())
                         .distinct()
                         .sorted()
                         .toList();
@@ -56,10 +66,34 @@ public final class ServedBy {
         return names;
     }
 
-    private static String accountName(PoolState state, String name) {
+    private static Stream<String> intersect(
+            PoolState state, List<String> allowed, List<String> requested) {
+        if (allowed.isEmpty() || allowed.contains(ANYONE)) {
+            return requested.contains(ANYONE) ? Stream.of(ANYONE) : requested.stream();
+        }
+        return Stream.concat(requested.stream(), allowed.stream())
+                .filter(entry -> covers(state, allowed, entry) && covers(state, requested, entry));
+    }
+
+    private static boolean covers(PoolState state, List<String> list, String entry) {
+        return list.contains(entry)
+                || list.contains(ANYONE)
+                || (list.contains(MEMBERS)
+                        && state.accounts()
+                                .findByName(entry)
+                                .filter(account ->
+                                        state.accounts().vouchedFor().contains(account.id()))
+                                .isPresent());
+    }
+
+    private static String entry(PoolState state, String name) {
+        if (name.equalsIgnoreCase(MEMBERS) || name.equalsIgnoreCase(ANYONE)) {
+            return name.toLowerCase(Locale.ROOT);
+        }
+
         if (!name.matches(Account.NAME_REGEX)) {
             throw invalid(
-                    "served_by has an empty or invalid account name; write it like asha,bela, or leave it out to allow any worker.");
+                    "served_by has an empty or invalid account name; write it like asha,bela, or @members or @anyone, or leave it out for the pool's default.");
         }
         if (state.accounts().findByName(name).isEmpty()) {
             throw invalid(

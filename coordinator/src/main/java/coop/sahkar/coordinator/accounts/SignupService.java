@@ -4,11 +4,14 @@ import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.SignupProblem;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.Role;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.InvitationLink;
@@ -18,9 +21,9 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * Creates accounts for callers without an API key. Unknown links and open sign-ups are rate-limited
- * per address. Valid invitations are limited by their uses instead, so that a group behind one
- * router can sign up together. Blocks like {@link AccountService}.
+ * Creates and recovers accounts for callers without an API key. Unknown links and open sign-ups are
+ * rate-limited per address. Valid invitations are limited by their uses instead, so that a group
+ * behind one router can sign up together. Blocks like {@link AccountService}.
  */
 public final class SignupService extends AdminServiceBase {
     /**
@@ -33,6 +36,8 @@ public final class SignupService extends AdminServiceBase {
 
     private final AttemptLimiter failures;
     private final AttemptLimiter guests;
+    private final AttemptLimiter recoveries;
+    private final AddressBlocks blocks;
 
     /** Thrown when a sign-up is refused. */
     public static final class SignupException extends RuntimeException {
@@ -40,8 +45,8 @@ public final class SignupService extends AdminServiceBase {
 
         private final SignupProblem problem;
 
-        SignupException(SignupProblem problem) {
-            super(problem.message());
+        SignupException(SignupProblem problem, String message) {
+            super(message);
             this.problem = problem;
         }
 
@@ -50,8 +55,12 @@ public final class SignupService extends AdminServiceBase {
         }
     }
 
-    /** A new account and its first API key, which is not stored. */
-    public record SignedUp(Account account, String key) {
+    /**
+     * An account and its new secrets, which are not stored.
+     *
+     * @param recoveryCode empty unless it is a guest
+     */
+    public record SignedUp(Account account, String key, String recoveryCode) {
         @Override
         public String toString() {
             return "the sign-up of " + account.name();
@@ -73,6 +82,13 @@ public final class SignupService extends AdminServiceBase {
                         hour,
                         "sign-ups from this address",
                         time::monotonicMillis);
+        recoveries =
+                new AttemptLimiter(
+                        MAX_GUESTS_PER_HOUR,
+                        hour,
+                        "recovery codes for this account",
+                        time::monotonicMillis);
+        blocks = new AddressBlocks(unixMillis);
     }
 
     /** Describes a working invitation without using it. */
@@ -96,19 +112,29 @@ public final class SignupService extends AdminServiceBase {
         String network = ApiKeyAuthenticator.network(address);
         boolean invited = !secret.isBlank();
         String key = ApiKeyFormat.generate(random);
+        String invitationHash = invited ? hash(secret) : "";
+        PoolState state = stateFor(invitationHash, network);
+        boolean guest =
+                state.cluster().managesGuests()
+                        && SignupRules.createsGuest(state.accounts(), invitationHash);
+        if (guest) {
+            requireAccess(state, Long.MAX_VALUE, address);
+        }
+        String code = guest ? GuestRecoveryCode.generate(random) : "";
         SignUp command =
                 new SignUp(
-                        invited ? hash(secret) : "",
-                        "acct-" + randomId(),
+                        invitationHash,
+                        Account.ID_PREFIX + randomId(),
                         AccountNames.normalize(name),
                         "key-" + randomId(),
                         ApiKeyFormat.hash(key),
                         unixMillis.getAsLong(),
                         Optional.of(signingKey)
                                 .filter(text -> !text.isEmpty())
-                                .map(SigningKey::new));
-        Optional<SignupProblem> problem =
-                SignupRules.validate(stateFor(command.invitationHash(), network), command);
+                                .map(SigningKey::new),
+                        guest ? AddressBlocks.signupHash(state, address) : "",
+                        guest ? GuestRecoveryCode.hash(code) : "");
+        Optional<SignupProblem> problem = SignupRules.validate(state, command);
         if (!invited) {
             (problem.isPresent() ? failures : guests).acquire(network);
         }
@@ -116,7 +142,78 @@ public final class SignupService extends AdminServiceBase {
         log.propose(command).ifPresent(SignupService::failWith);
         return new SignedUp(
                 Objects.requireNonNull(log.state().accounts().accounts().get(command.accountId())),
-                key);
+                key,
+                code);
+    }
+
+    private void requireAccess(PoolState state, long joinedAtMillis, InetAddress address) {
+        Suspensions.ofLockdown(state.accounts(), joinedAtMillis)
+                .ifPresent(message -> {
+                    throw new SignupException(SignupProblem.SIGNUP_PAUSED, message);
+                });
+        blocks.refusal(state, address)
+                .ifPresent(message -> {
+                    throw new SignupException(SignupProblem.ADDRESS_BLOCKED, message);
+                });
+    }
+
+    /**
+     * Gives the holder of a guest's recovery code a new code, and an API key that replaces all
+     * others.
+     */
+    public SignedUp recover(String typedCode, InetAddress address) {
+        failures.acquire(ApiKeyAuthenticator.network(address));
+        PoolState state = log.latest();
+        String oldHash = GuestRecoveryCode.hash(typedCode);
+        Account account =
+                state.accounts().accounts().values().stream()
+                        .filter(one ->
+                                ApiKeyFormat.hashesEqual(oldHash, one.guest().recoveryHash()))
+                        .findFirst()
+                        .orElseThrow(() ->
+                                new SignupException(
+                                        SignupProblem.RECOVERY_CODE_UNKNOWN,
+                                        SignupProblem.RECOVERY_CODE_UNKNOWN.message()));
+        if (!account.suspension().isEmpty()) {
+            throw new SignupException(
+                    SignupProblem.ACCOUNT_SUSPENDED,
+                    Suspensions.ofAccount(state.accounts(), account));
+        }
+        requireAccess(state, account.createdAtMillis(), address);
+        String secret = ApiKeyFormat.generate(random);
+        ApiKey key =
+                new ApiKey(
+                                "key-" + randomId(),
+                                ApiKeyFormat.hash(secret),
+                                account.id(),
+                                "recovered",
+                                unixMillis.getAsLong(),
+                                0)
+                        .withRole(Role.GUEST);
+        return new SignedUp(account, secret, replaceCode(account, Optional.of(key)));
+    }
+
+    /** Returns a new recovery code for a guest who is signed in. The earlier one stops working. */
+    public String renewRecoveryCode(Caller caller) {
+        Account account = log.latest().accounts().accounts().get(caller.account());
+        if (account == null || account.role() != Role.GUEST || !caller.hasOwnKey()) {
+            throw new AccountService.RefusedException(
+                    AccountService.Reason.FORBIDDEN,
+                    "Only a guest's own API key creates this kind of recovery code; members see 'sahkar member --help'.");
+        }
+        return replaceCode(account, Optional.empty());
+    }
+
+    private String replaceCode(Account account, Optional<ApiKey> key) {
+        recoveries.acquire(account.id() + (key.isPresent() ? "/used" : ""));
+        String code = GuestRecoveryCode.generate(random);
+        propose(
+                new Command.RecoverGuest(
+                        account.id(),
+                        account.guest().recoveryHash(),
+                        GuestRecoveryCode.hash(code),
+                        key));
+        return code;
     }
 
     /** An invitation that is unknown locally may be new, so it takes a linearizable read. */
@@ -136,7 +233,7 @@ public final class SignupService extends AdminServiceBase {
     }
 
     private static void fail(SignupProblem problem) {
-        throw new SignupException(problem);
+        throw new SignupException(problem, problem.message());
     }
 
     private static void failWith(Refusal refusal) {

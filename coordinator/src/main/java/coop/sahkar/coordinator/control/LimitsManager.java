@@ -73,7 +73,7 @@ public final class LimitsManager implements AutoCloseable {
      */
     public AccessControl createAccessControl(String hostKeyHash, SecureRandom random) {
         return new AccessControl(
-                new ApiKeyAuthenticator(log, hostKeyHash),
+                new ApiKeyAuthenticator(log, hostKeyHash, unixMillis),
                 new PoolAccountLimiter(log, local, leaderClient),
                 new AccountService(log, random, unixMillis),
                 () -> log.isLeader() ? Optional.of(local.usage()) : Optional.empty());

@@ -230,6 +230,7 @@ public final class Liveness {
                 .filter(worker ->
                         state.members().excluded().containsKey(worker.workerId())
                                 || standings(state).refusal(worker.workerId()).isPresent()
+                                || standings(state).isLockedOut(worker.workerId())
                                 || isOnProbation(state, worker)
                                 || isUnreachableNewcomer(state, worker))
                 .map(WorkerPresence::workerId)

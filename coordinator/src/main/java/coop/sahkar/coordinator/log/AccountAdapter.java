@@ -10,8 +10,11 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.GuestDetails;
+import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.ModelPolicy;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.PoolProfile;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -47,6 +50,12 @@ final class AccountAdapter {
                 .setTier(a.tier())
                 .setCreatedAtMillis(a.createdAtMillis())
                 .setSignedUp(a.signedUp())
+                .setSuspension(a.suspension())
+                .setPseudonymous(a.guest().pseudonymous())
+                .setInvitationId(a.guest().invitationId())
+                .setNetworkHash(a.guest().networkHash())
+                .setRecoveryHash(a.guest().recoveryHash())
+                .setActiveDay(a.guest().activeDay())
                 .build();
     }
 
@@ -57,7 +66,14 @@ final class AccountAdapter {
                 role(a.getRole()),
                 a.getTier(),
                 a.getCreatedAtMillis(),
-                a.getSignedUp());
+                a.getSignedUp(),
+                a.getSuspension(),
+                new GuestDetails(
+                        a.getPseudonymous(),
+                        a.getInvitationId(),
+                        a.getNetworkHash(),
+                        a.getRecoveryHash(),
+                        a.getActiveDay()));
     }
 
     static int write(Role role) {
@@ -165,6 +181,10 @@ final class AccountAdapter {
                         .setAboutName(access.profile().name())
                         .setAboutDescription(access.profile().description())
                         .setAboutContact(access.profile().contact())
+                        .setAboutTerms(access.profile().terms())
+                        .setGuestsNeedConsent(access.guests().needConsent())
+                        .setGuestsTokensPerDay(access.guests().tokensPerDay())
+                        .setGuestsIdleDays(access.guests().idleDays())
                         .setMinKeepAliveSeconds(access.models().minKeepAliveSeconds());
         access.models()
                 .aliases()
@@ -208,6 +228,11 @@ final class AccountAdapter {
                 .withModels(models)
                 .withMembersInvite(entry.getMembersInvite())
                 .withOpenSignup(entry.getOpenSignup())
+                .withGuests(
+                        new GuestPolicy(
+                                entry.getGuestsNeedConsent(),
+                                entry.getGuestsTokensPerDay(),
+                                entry.getGuestsIdleDays()))
                 .withGuestMachines(
                         entry.hasGuestMachines()
                                 ? entry.getGuestMachines()
@@ -216,7 +241,8 @@ final class AccountAdapter {
                         PoolProfile.EMPTY
                                 .withName(entry.getAboutName())
                                 .withDescription(entry.getAboutDescription())
-                                .withContact(entry.getAboutContact()));
+                                .withContact(entry.getAboutContact())
+                                .withTerms(entry.getAboutTerms()));
     }
 
     static DayUsageEntry write(DailyUsage usage) {
@@ -239,6 +265,9 @@ final class AccountAdapter {
 
     static void write(AccountRegistry registry, PoolSnapshot.Builder snapshot) {
         snapshot.setAccess(write(registry.access())).setDayUsage(write(registry.dayUsage()));
+        if (!registry.moderation().equals(Moderation.NONE)) {
+            snapshot.setModeration(ModerationAdapter.write(registry.moderation()));
+        }
         registry.accounts().values().forEach(a -> snapshot.addAccounts(write(a)));
         registry.keys().values().forEach(k -> snapshot.addApiKeys(write(k)));
         registry.invitations()
@@ -263,6 +292,11 @@ final class AccountAdapter {
                 .map(InvitationAdapter::read)
                 .forEach(i -> invitations.put(i.hash(), i));
         return new AccountRegistry(
-                access, accounts, keys, read(snapshot.getDayUsage()), invitations);
+                access,
+                accounts,
+                keys,
+                read(snapshot.getDayUsage()),
+                invitations,
+                ModerationAdapter.read(snapshot.getModeration()));
     }
 }

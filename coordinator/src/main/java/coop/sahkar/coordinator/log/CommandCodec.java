@@ -105,6 +105,7 @@ public final class CommandCodec {
                     entry.setCreateInvitation(InvitationAdapter.write(c.invitation()));
             case RevokeInvitation c -> entry.setRevokeInvitation(c.id());
             case SignUp c -> entry.setSignUp(InvitationAdapter.write(c));
+            case Command.OfModeration c -> ModerationAdapter.write(c, entry);
             case AddKey c -> entry.setAddApiKey(AccountAdapter.write(c.key()));
             case RevokeKey c -> entry.setRevokeApiKey(AccountAdapter.write(c));
             case RecordDayUsage c -> entry.setNoteDayUsage(AccountAdapter.write(c.usage()));
@@ -183,6 +184,15 @@ public final class CommandCodec {
                     new CreateInvitation(InvitationAdapter.read(entry.getCreateInvitation()));
             case REVOKE_INVITATION -> new RevokeInvitation(entry.getRevokeInvitation());
             case SIGN_UP -> InvitationAdapter.read(entry.getSignUp());
+            case MANAGE_ACCOUNTS,
+                    EXPIRE_GUESTS,
+                    RECOVER_GUEST,
+                    BLOCK_ADDRESS,
+                    UNBLOCK_ADDRESS,
+                    SET_NOTICE,
+                    SET_LOCKDOWN,
+                    REPORT_RESPONSE ->
+                    ModerationAdapter.command(entry);
             case ADD_API_KEY -> new AddKey(AccountAdapter.read(entry.getAddApiKey()));
             case REVOKE_API_KEY -> AccountAdapter.read(entry.getRevokeApiKey());
             case NOTE_DAY_USAGE -> new RecordDayUsage(AccountAdapter.read(entry.getNoteDayUsage()));

@@ -46,6 +46,8 @@ final class InvitationAdapter {
                 .setKeyHash(hash(signUp.keyHash()))
                 .setSigningKey(signUp.signingKey().map(SigningKey::encoded).orElse(""))
                 .setAtMillis(signUp.atMillis())
+                .setNetworkHash(signUp.networkHash())
+                .setRecoveryHash(signUp.recoveryHash())
                 .build();
     }
 
@@ -57,7 +59,9 @@ final class InvitationAdapter {
                 entry.getKeyId(),
                 hash(entry.getKeyHash()),
                 entry.getAtMillis(),
-                GovernanceAdapter.optionalKey(entry.getSigningKey()));
+                GovernanceAdapter.optionalKey(entry.getSigningKey()),
+                entry.getNetworkHash(),
+                entry.getRecoveryHash());
     }
 
     private static ByteString hash(String hex) {

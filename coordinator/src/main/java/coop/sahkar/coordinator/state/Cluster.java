@@ -28,6 +28,11 @@ public record Cluster(
         return level >= FeatureLevel.MEMBER_RIGHTS;
     }
 
+    /** Whether the pool has reached {@link FeatureLevel#GUESTS}. */
+    public boolean managesGuests() {
+        return level >= FeatureLevel.GUESTS;
+    }
+
     /** Returns the announced gateway addresses, in order of coordinator id. */
     public List<String> gateways() {
         return coordinators.values().stream()

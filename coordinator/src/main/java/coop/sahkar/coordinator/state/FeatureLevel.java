@@ -89,8 +89,14 @@ public final class FeatureLevel {
     /** Adds the pool's activity history, events and pseudonym key. */
     public static final int DASHBOARD = 22;
 
+    /**
+     * Adds the rules for guests, suspensions, the end of accounts, and the operators' measures
+     * against abuse.
+     */
+    public static final int GUESTS = 23;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = DASHBOARD;
+    public static final int SUPPORTED = GUESTS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
@@ -104,6 +110,9 @@ public final class FeatureLevel {
 
     /** Returns the level that the pool needs before a policy setting can be changed. */
     public static int requiredForSetting(String name) {
+        if (name.startsWith("guests.") || name.equals("about.terms")) {
+            return GUESTS;
+        }
         if (name.startsWith("aliases.") || name.startsWith("models.")) {
             return ON_DEMAND;
         }

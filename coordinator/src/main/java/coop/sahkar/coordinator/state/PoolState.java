@@ -17,6 +17,7 @@ import java.security.PublicKey;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -104,7 +105,36 @@ public record PoolState(
         }
         WorkerRecord worker = workers.get(workerId);
         String claimed = worker == null ? "" : worker.owner();
-        return AccountName.ofWorker(workerId, verifiedOwner(workerId).orElse(claimed));
+        return AccountName.ofWorker(
+                workerId, ownerOf(workerId).map(Account::recordName).orElse(claimed));
+    }
+
+    /**
+     * Returns the ledger account that pays for a caller. The commons pays for visitors, and for new
+     * guests once half of the ledger's places are taken, so that members and donors find one.
+     */
+    public String payerOf(String accountId) {
+        Account account = accounts.accounts().get(accountId);
+        boolean crowdedOut =
+                account != null
+                        && account.guest().pseudonymous()
+                        && ledger.accounts().size() >= Ledger.MAX_ACCOUNTS / 2
+                        && !ledger.accounts().containsKey(accountId);
+        return account == null || crowdedOut ? AccountName.COMMONS : account.recordName();
+    }
+
+    /**
+     * Returns the guests' accounts, without those that were given a member's key or have had a
+     * vote.
+     */
+    public List<Account> guests() {
+        Set<String> vouchedFor = accounts.vouchedFor();
+        return accounts.accounts().values().stream()
+                .filter(account ->
+                        account.role() == coop.sahkar.governance.Role.GUEST
+                                && !vouchedFor.contains(account.id())
+                                && !governance.members().containsKey(account.id()))
+                .toList();
     }
 
     /**
@@ -112,9 +142,12 @@ public record PoolState(
      * that the worker claims.
      */
     public Optional<String> verifiedOwner(String workerId) {
+        return ownerOf(workerId).map(Account::name);
+    }
+
+    private Optional<Account> ownerOf(String workerId) {
         return Optional.ofNullable(members.nodes().get(NodeRecord.key(Role.WORKER, workerId)))
-                .map(node -> accounts.accounts().get(node.owner()))
-                .map(Account::name);
+                .map(node -> accounts.accounts().get(node.owner()));
     }
 
     /**

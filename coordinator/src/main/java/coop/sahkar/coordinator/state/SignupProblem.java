@@ -16,6 +16,11 @@ public enum SignupProblem {
             "A name has 1 to 40 characters, with at least one Latin or Devanagari letter, as in Asha Devi. It may also have digits, spaces and . _ - @."),
     NAME_TAKEN("This name is taken or reserved. Choose another."),
     SIGNUP_CLOSED("This pool accepts new members by invitation only. Ask its operator for a link."),
+    SIGNUP_PAUSED("The operators have paused sign-up for guests. Try again later."),
+    ADDRESS_BLOCKED("The operators have blocked sign-up from your network. Try again later."),
+    ACCOUNT_SUSPENDED("This account is suspended. Ask the pool's operators."),
+    RECOVERY_CODE_UNKNOWN(
+            "No account has this recovery code. Check that you typed all of it, and that it is your newest; an account that was deleted or has expired cannot be recovered."),
     SIGNUP_FULL("This pool has no room for more accounts. Contact its operator.");
 
     private final String message;

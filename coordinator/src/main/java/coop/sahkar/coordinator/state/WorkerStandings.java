@@ -1,7 +1,10 @@
 package coop.sahkar.coordinator.state;
 
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.ledger.AccountName;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -9,16 +12,29 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * What follows for workers from their proven owners: which are strangers, and which inherit the
- * exclusion of another machine. A guest's machines all do, and a member's if they joined later.
+ * What follows for workers from their proven owners: which are strangers, whom they may serve, and
+ * which inherit the exclusion of another machine. A guest's machines all do, and a member's if they
+ * joined later.
  */
 public final class WorkerStandings {
+    /** The entry of a {@code served_by} list for all workers that are not strangers. */
+    public static final String MEMBERS = "@members";
+
+    /** The entry of a {@code served_by} list for all workers. */
+    public static final String ANYONE = "@anyone";
+
     private final AccountRegistry accounts;
     private final Membership members;
     private final Set<String> operators;
     private final Set<String> friends;
+
+    /**
+     * Whether a worker that is not enrolled may be a guest's, whose certificate was just revoked.
+     */
+    private final boolean needsEnrolment;
 
     /** By account id, the exclusions of its machines. */
     private final Map<String, List<Exclusion>> byOwner = new TreeMap<>();
@@ -27,8 +43,14 @@ public final class WorkerStandings {
         accounts = state.accounts();
         members = state.members();
         operators = accounts.withActiveKey(Role.OPERATOR);
-        friends = accounts.withActiveKey(Role.MEMBER);
-        friends.addAll(operators);
+        friends = accounts.vouchedFor();
+        needsEnrolment =
+                (accounts.access().guests().needConsent()
+                                || accounts.accounts().values().stream()
+                                        .anyMatch(one -> one.role() == Role.GUEST))
+                        && members.nodes().values().stream()
+                                .anyMatch(node ->
+                                        node.role() == coop.sahkar.proto.tls.Role.COORDINATOR);
         members.excluded()
                 .forEach((id, exclusion) ->
                         owner(id)
@@ -43,11 +65,16 @@ public final class WorkerStandings {
         return accounts == state.accounts() && members == state.members();
     }
 
+    private @Nullable NodeRecord enrolment(String workerId) {
+        return members.nodes().get(NodeRecord.key(coop.sahkar.proto.tls.Role.WORKER, workerId));
+    }
+
     private Optional<NodeRecord> node(String workerId) {
-        return Optional.ofNullable(
-                        members.nodes()
-                                .get(NodeRecord.key(coop.sahkar.proto.tls.Role.WORKER, workerId)))
-                .filter(node -> !node.owner().isEmpty());
+        return Optional.ofNullable(enrolment(workerId)).filter(node -> !node.owner().isEmpty());
+    }
+
+    private Optional<Account> account(String workerId) {
+        return owner(workerId).map(accounts.accounts()::get);
     }
 
     /** Returns the id of the account whose join token enrolled a worker. */
@@ -57,7 +84,63 @@ public final class WorkerStandings {
 
     /** True for the worker of an account that is neither a member nor an operator. */
     public boolean isStranger(String workerId) {
-        return owner(workerId).filter(owner -> !friends.contains(owner)).isPresent();
+        NodeRecord node = enrolment(workerId);
+        return node == null
+                ? needsEnrolment
+                : !node.owner().isEmpty() && !friends.contains(node.owner());
+    }
+
+    /**
+     * Identifies a worker's donor in a report: the owner's id, or else the worker's own account.
+     */
+    public String donor(String workerId) {
+        return owner(workerId).orElse(AccountName.ofWorker(workerId, ""));
+    }
+
+    /**
+     * True if a {@code served_by} list lets a worker serve. Only the account whose join token
+     * enrolled it counts, never the owner that it declares.
+     *
+     * @param servedBy account names, {@link #MEMBERS} and {@link #ANYONE}. The empty list allows no
+     *     stranger if guests need consent, and else every worker
+     */
+    public boolean allows(List<String> servedBy, String workerId) {
+        if (isLockedOut(workerId)) {
+            return false;
+        }
+        if (allowsAll(servedBy)) {
+            return true;
+        }
+        return ((servedBy.isEmpty() || servedBy.contains(MEMBERS)) && !isStranger(workerId))
+                || account(workerId).filter(owner -> servedBy.contains(owner.name())).isPresent();
+    }
+
+    /** True if a {@code served_by} list can match a stranger. */
+    public boolean allowsGuests(List<String> servedBy) {
+        return allowsAll(servedBy)
+                || servedBy.stream()
+                        .filter(name -> !name.equals(MEMBERS))
+                        .flatMap(name -> accounts.findByName(name).stream())
+                        .anyMatch(account -> !friends.contains(account.id()));
+    }
+
+    private boolean allowsAll(List<String> servedBy) {
+        return servedBy.isEmpty()
+                ? !accounts.access().guests().needConsent()
+                : servedBy.contains(ANYONE);
+    }
+
+    /** True if the lockdown covers a worker. It stays connected, without layers or requests. */
+    public boolean isLockedOut(String workerId) {
+        Moderation.Lockdown lockdown = accounts.moderation().lockdown();
+        return lockdown.isActive()
+                && isStranger(workerId)
+                && node(workerId).map(node -> lockdown.covers(node.joinedAtMillis())).orElse(true);
+    }
+
+    /** Returns why a worker's owner is suspended. */
+    public Optional<String> suspension(String workerId) {
+        return account(workerId).map(Account::suspension).filter(reason -> !reason.isEmpty());
     }
 
     private Stream<Exclusion> inherited(String workerId) {
@@ -69,12 +152,22 @@ public final class WorkerStandings {
                                                 || other.atMillis() <= node.joinedAtMillis()));
     }
 
-    /** Returns the exclusion, of this worker or another of its owner, for which it is refused. */
+    /**
+     * Returns why a worker is refused: an exclusion of one of its owner's machines, or a
+     * suspension.
+     */
     public Optional<Exclusion> refusal(String workerId) {
         return Stream.concat(
                         Stream.ofNullable(members.excluded().get(workerId)), inherited(workerId))
                 .filter(exclusion -> !exclusion.isQuarantine())
-                .findFirst();
+                .findFirst()
+                .or(() ->
+                        suspension(workerId)
+                                .map(reason ->
+                                        new Exclusion(
+                                                workerId,
+                                                "its account is suspended: " + reason,
+                                                0)));
     }
 
     public Optional<Exclusion> quarantine(String workerId) {

@@ -2,8 +2,6 @@ package coop.sahkar.coordinator.usage;
 
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
-import coop.sahkar.governance.Account;
-import coop.sahkar.governance.ledger.AccountName;
 import java.security.PublicKey;
 import org.jspecify.annotations.Nullable;
 
@@ -34,8 +32,7 @@ public final class LedgerUsageService implements UsageService {
     /** Callers without an account are charged to the commons, the pool's shared account. */
     @Override
     public String payer(String account) {
-        Account known = pool.state().accounts().accounts().get(account);
-        return known == null ? AccountName.COMMONS : known.name();
+        return pool.state().payerOf(account);
     }
 
     @Override

@@ -40,7 +40,7 @@ class ApiKeyAuthenticatorTest {
     private final FakeLog log = new FakeLog();
     private final String hostKey = ApiKeyFormat.generate(new Random(5));
     private final ApiKeyAuthenticator authenticator =
-            new ApiKeyAuthenticator(log, ApiKeyFormat.hash(hostKey));
+            new ApiKeyAuthenticator(log, ApiKeyFormat.hash(hostKey), () -> 77);
     private final AccountService accounts = new AccountService(log, new Random(6), () -> 77);
 
     @ParameterizedTest

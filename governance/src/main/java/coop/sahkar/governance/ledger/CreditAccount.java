@@ -87,6 +87,22 @@ public record CreditAccount(
                 decayedAtMillis);
     }
 
+    /** Returns the sum of two accounts. */
+    CreditAccount plus(CreditAccount other, long nowMillis, LedgerPolicy policy) {
+        CreditAccount one = withActivity(0, 0, nowMillis, policy);
+        CreditAccount two = other.withActivity(0, 0, nowMillis, policy);
+        return new CreditAccount(
+                addSaturated(earnedMicros, two.earnedMicros),
+                addSaturated(spentMicros, two.spentMicros),
+                addCapped(one.contributedMicros, two.contributedMicros),
+                addCapped(one.usedMicros, two.usedMicros),
+                nowMillis);
+    }
+
+    private static long addSaturated(long before, long added) {
+        return before + Math.min(added, Long.MAX_VALUE - before);
+    }
+
     private static long addCapped(long before, long added) {
         return Math.min(MAX_RECENT_MICROS, before + Math.min(added, MAX_RECENT_MICROS));
     }

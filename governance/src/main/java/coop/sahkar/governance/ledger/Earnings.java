@@ -45,4 +45,8 @@ public record Earnings(
                         before + Math.min(micros, CreditAccount.MAX_RECENT_MICROS));
         return new Earnings(toAccount, total, nowMillis, withheldMicros);
     }
+
+    Earnings withAccount(String other) {
+        return new Earnings(other, recentMicros, decayedAtMillis, withheldMicros);
+    }
 }

@@ -195,6 +195,26 @@ public record Ledger(
                 nextEarnings);
     }
 
+    /**
+     * Closes accounts, and adds their totals to others.
+     *
+     * @param successors by the name of each account to close, the one that takes it over
+     */
+    public Ledger merge(SortedMap<String, String> successors, LedgerPolicy policy) {
+        SortedMap<String, CreditAccount> next = new TreeMap<>(accounts);
+        successors.forEach((from, to) -> {
+            CreditAccount closed = next.remove(from);
+            if (closed != null) {
+                next.merge(to, closed, (one, other) -> one.plus(other, atMillis, policy));
+            }
+        });
+        SortedMap<String, Earnings> nextEarnings = new TreeMap<>(earnings);
+        nextEarnings.replaceAll((_, entry) ->
+                entry.withAccount(successors.getOrDefault(entry.account(), entry.account())));
+        nextEarnings.values().removeIf(entry -> entry.account().equals(AccountName.COMMONS));
+        return new Ledger(atMillis, next, lastBatches, journal, nextEarnings);
+    }
+
     /** Limits a transfer so that no total overflows. */
     private long capTransfer(long micros, String from, String to) {
         long largestTotal = Math.max(account(from).spentMicros(), account(to).earnedMicros());

@@ -148,7 +148,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                 new LocalAccountLimiter(log, time::monotonicMillis, time::unixMillis);
         this.accessControl =
                 new AccessControl(
-                        new ApiKeyAuthenticator(log, ApiKeyFormat.hash(HOST_KEY)),
+                        new ApiKeyAuthenticator(log, ApiKeyFormat.hash(HOST_KEY), time::unixMillis),
                         limiter,
                         new AccountService(log, new Random(1), time::unixMillis),
                         () -> Optional.of(limiter.usage()));

@@ -593,6 +593,15 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     /** A quarantined worker stays connected for its checks. */
     private boolean refuseIfExcluded(PoolState state, WorkerConnection connection) {
         String id = connection.workerId();
+        Optional<String> suspension = liveness.standings(state).suspension(id);
+        if (suspension.isPresent()) {
+            connection.refuse(
+                    Problem.of(
+                            Problem.Kind.UNAUTHORIZED,
+                            "this machine's account is suspended: %s. Only the pool's operators or a vote can reinstate it"
+                                    .formatted(suspension.get())));
+            return true;
+        }
         Optional<Exclusion> refusal = liveness.standings(state).refusal(id);
         refusal.ifPresent(exclusion ->
                 connection.refuse(

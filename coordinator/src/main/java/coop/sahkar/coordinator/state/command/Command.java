@@ -14,6 +14,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
@@ -271,13 +272,8 @@ public sealed interface Command {
             Account account =
                     existing.orElseGet(() ->
                             new Account(id, name, Role.MEMBER, AccessPolicy.MEMBER, atMillis));
-            return new Account(
-                    account.id(),
-                    account.name(),
-                    role.orElse(account.role()),
-                    tier.isEmpty() ? account.tier() : tier,
-                    account.createdAtMillis(),
-                    account.signedUp());
+            return account.withRole(role.orElse(account.role()))
+                    .withTier(tier.isEmpty() ? account.tier() : tier);
         }
     }
 
@@ -293,6 +289,8 @@ public sealed interface Command {
      * @param invitationHash empty for open sign-up
      * @param atMillis Unix time
      * @param signingKey the key with which the new member will sign ballots
+     * @param networkHash for a guest, as in {@code GuestDetails}; from feature level 23
+     * @param recoveryHash likewise
      */
     record SignUp(
             String invitationHash,
@@ -301,8 +299,68 @@ public sealed interface Command {
             String keyId,
             String keyHash,
             long atMillis,
-            Optional<SigningKey> signingKey)
+            Optional<SigningKey> signingKey,
+            String networkHash,
+            String recoveryHash)
             implements Command {}
+
+    /** The commands on people, which need feature level 23. */
+    sealed interface OfModeration extends Command {}
+
+    /**
+     * Changes or deletes accounts: all of them, or none.
+     *
+     * @param reason for a suspension, what the accounts' holders read
+     * @param blockUntilMillis the Unix time until which the networks that they signed up from are
+     *     blocked; 0 for no block
+     * @param atMillis Unix time
+     */
+    record ManageAccounts(
+            Kind action,
+            List<String> accountIds,
+            String reason,
+            long blockUntilMillis,
+            long atMillis)
+            implements OfModeration {
+        /** What happens to the accounts. The names are part of the log format. */
+        public enum Kind {
+            SUSPEND,
+            REINSTATE,
+            ADMIT,
+            DELETE
+        }
+
+        public ManageAccounts {
+            accountIds = List.copyOf(accountIds);
+        }
+    }
+
+    /** Notes which guests lend a machine at this Unix time, and deletes the idle ones. */
+    record ExpireGuests(long atMillis) implements OfModeration {}
+
+    /**
+     * Replaces a guest's recovery code. Refused unless the old one is current, so a code works
+     * once.
+     *
+     * @param key an API key that replaces all others of the account
+     */
+    record RecoverGuest(String accountId, String oldHash, String newHash, Optional<ApiKey> key)
+            implements OfModeration {}
+
+    /** Blocks a network, or replaces its block. */
+    record BlockAddress(Moderation.AddressBlock block) implements OfModeration {}
+
+    /** Lifts an address block. */
+    record UnblockAddress(String id) implements OfModeration {}
+
+    /** Sets the notice to users and donors; empty text removes it. */
+    record SetNotice(String text) implements OfModeration {}
+
+    /** Starts, changes or ends the lockdown. */
+    record SetLockdown(Moderation.Lockdown lockdown) implements OfModeration {}
+
+    /** Adds a user's report of a response. */
+    record ReportResponse(Moderation.Report report) implements OfModeration {}
 
     /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}

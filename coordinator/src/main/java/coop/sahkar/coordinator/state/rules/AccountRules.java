@@ -9,11 +9,13 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Role;
 import java.util.List;
 import java.util.Optional;
 
 /** State transitions for accounts, API keys and tiers. */
 final class AccountRules {
+    /** From feature level 23, guests do not count. */
     static final int MAX_ACCOUNTS = 10_000;
 
     /** At the limit, the oldest revoked key is dropped. */
@@ -47,7 +49,7 @@ final class AccountRules {
                     "another account is called %s already".formatted(account.name()));
         }
         Account existing = registry.accounts().get(account.id());
-        if (existing == null && registry.accounts().size() >= MAX_ACCOUNTS) {
+        if (existing == null && isFull(state)) {
             return RuleResult.refuse(
                     state, Reason.FULL, "the pool has %s accounts".formatted(MAX_ACCOUNTS));
         }
@@ -60,8 +62,22 @@ final class AccountRules {
                                 account.role(),
                                 account.tier(),
                                 existing.createdAtMillis(),
-                                existing.signedUp());
+                                existing.signedUp(),
+                                existing.suspension(),
+                                existing.guest());
         return RuleResult.accept(StateChange.withAccounts(state, registry.with(updated)));
+    }
+
+    static boolean isFull(PoolState state) {
+        int guests = state.cluster().managesGuests() ? countGuests(state.accounts()) : 0;
+        return state.accounts().accounts().size() - guests >= MAX_ACCOUNTS;
+    }
+
+    static int countGuests(AccountRegistry registry) {
+        return (int)
+                registry.accounts().values().stream()
+                        .filter(account -> account.role() == Role.GUEST)
+                        .count();
     }
 
     static RuleResult changeAccount(PoolState state, ChangeAccount change) {
@@ -153,14 +169,34 @@ final class AccountRules {
                     "account %s is in tier %s; give it another first"
                             .formatted(orphaned.get().name(), orphaned.get().tier()));
         }
-        return RuleResult.accept(StateChange.withAccounts(state, registry.with(access)));
+        boolean addsGuestTier =
+                state.cluster().managesGuests()
+                        && access.tiers().containsKey(AccessPolicy.GUEST)
+                        && !registry.access().tiers().containsKey(AccessPolicy.GUEST);
+        // Guests who signed up without that tier got the members'.
+        List<Account> moved =
+                !addsGuestTier
+                        ? List.of()
+                        : state.guests().stream()
+                                .filter(guest -> guest.tier().equals(AccessPolicy.MEMBER))
+                                .map(guest -> guest.withTier(AccessPolicy.GUEST))
+                                .toList();
+        return RuleResult.accept(
+                StateChange.withAccounts(state, registry.with(access).withAccounts(moved)));
     }
 
     static RuleResult recordDayUsage(PoolState state, DailyUsage usage) {
         if (usage.day() < 0 || usage.tokens().values().stream().anyMatch(used -> used < 0)) {
             return RuleResult.refuse(state, Reason.INVALID, "nobody uses less than nothing");
         }
-        return RuleResult.accept(StateChange.withAccounts(state, state.accounts().with(usage)));
+        AccountRegistry registry = state.accounts().with(usage);
+        return RuleResult.accept(
+                StateChange.withAccounts(
+                        state,
+                        state.cluster().managesGuests()
+                                ? GuestRules.markActive(
+                                        registry, usage.tokens().keySet(), usage.day())
+                                : registry));
     }
 
     private static String unknownTierMessage(String tier, AccessPolicy access) {

@@ -98,7 +98,10 @@ final class ActionRecorder {
             case PutAccount put -> operators(account(put.account().name()));
             case Command.CreateInvitation create -> invitation(create.invitation());
             case Command.RevokeInvitation revoke -> invitationRevocation(revoke.id());
+            case SignUp signUp when SignupRules.isNewGuest(after, signUp) -> signUp(signUp);
             case SignUp signUp -> operators(signUp(signUp));
+            case Command.OfModeration moderation ->
+                    new ModerationRecorder(before, after, actor).record(moderation);
             case AddTicketKey add -> coordinatorKey(add.key());
             case AnnounceCoordinator announce -> announcement(announce.coordinator().id());
             case ForgetCoordinator forget -> append(action(Action.REMOVE_COORDINATOR, forget.id()));
@@ -170,7 +173,7 @@ final class ActionRecorder {
                 ? append(
                         action(Action.ISSUE_TOKEN, "")
                                 .put("role", token.role().word())
-                                .put("owner", after.accounts().nameOf(token.owner()))
+                                .put("owner", after.accounts().recordNameOf(token.owner()))
                                 .put("uses", token.usesLeft())
                                 .put("expires_at", token.expiresAtMillis()))
                 : after;
@@ -207,7 +210,7 @@ final class ActionRecorder {
         Invitation invitation = after.accounts().invitations().get(signUp.invitationHash());
         Actor self = new Actor(account.id(), "", "", signUp.atMillis());
         return append(
-                RecordEntry.action(Action.SIGN_UP, account.name(), after, self)
+                RecordEntry.action(Action.SIGN_UP, account.recordName(), after, self)
                         .put("role", account.role().label())
                         .put("invitation", invitation == null ? "" : invitation.id()));
     }
@@ -323,7 +326,7 @@ final class ActionRecorder {
     private RecordEntry node(Action action, NodeRecord node) {
         return action(action, node.id())
                 .put("role", node.role().word())
-                .put("owner", before.accounts().nameOf(node.owner()));
+                .put("owner", before.accounts().recordNameOf(node.owner()));
     }
 
     private PoolState keyRevocation(String keyId) {
@@ -339,7 +342,7 @@ final class ActionRecorder {
         return actor.isHolderOf(account.id())
                 ? after
                 : append(
-                        action(action, account.name())
+                        action(action, account.recordName())
                                 .put("key", key.id())
                                 .put("role", key.roleFor(account).label()));
     }
@@ -357,11 +360,11 @@ final class ActionRecorder {
                 old.tier().equals(account.tier())
                         ? after
                         : append(
-                                action(Action.CHANGE_TIER, name)
+                                action(Action.CHANGE_TIER, account.recordName())
                                         .put("value", account.tier())
                                         .put("before", old.tier()));
         return recordsAll() && old.role() != account.role()
-                ? action(Action.CHANGE_ROLE, name)
+                ? action(Action.CHANGE_ROLE, account.recordName())
                         .put("value", account.role().label())
                         .put("before", old.role().label())
                         .appendTo(state)

@@ -161,6 +161,9 @@ final class AuthorityRules {
                             && !before.accounts().accounts().equals(after.accounts().accounts());
             case RevokeNode revoke -> ActionRecorder.foreignNode(before, revoke, actor).isPresent();
             case ReadmitWorker _ -> true;
+            case Command.ManageAccounts manage ->
+                    manage.reason().isBlank()
+                            && !manage.accountIds().stream().allMatch(actor::isHolderOf);
             default -> false;
         };
     }

@@ -4,7 +4,6 @@ import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.proto.tls.Role;
-import java.util.Optional;
 
 /**
  * Moves the credits that a machine earned without an owner to its proven owner; a pure part of
@@ -27,8 +26,7 @@ public final class ClaimRules {
 
     static RuleResult claim(PoolState state, String workerId) {
         NodeRecord worker = state.members().nodes().get(NodeRecord.key(Role.WORKER, workerId));
-        Optional<String> owner = state.verifiedOwner(workerId);
-        if (worker == null || owner.isEmpty()) {
+        if (worker == null || state.verifiedOwner(workerId).isEmpty()) {
             return RuleResult.refuse(
                     state,
                     Reason.NOT_FOUND,
@@ -50,7 +48,7 @@ public final class ClaimRules {
                                 state.ledger()
                                         .claim(
                                                 workerId,
-                                                owner.get(),
+                                                state.accounts().recordNameOf(worker.owner()),
                                                 micros,
                                                 state.policy().ledger())));
     }

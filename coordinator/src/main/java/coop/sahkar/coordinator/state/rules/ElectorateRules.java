@@ -69,7 +69,7 @@ public final class ElectorateRules {
             if (state.governance().member(account.id()).voting()) {
                 continue;
             }
-            state = changeRole(state, account, Role.GUEST, Role.MEMBER, ApiKey::isOwn);
+            state = promote(state, account, actor.atMillis());
             if (!candidates(state).contains(account.id())) {
                 return RuleResult.refuse(
                         before,
@@ -82,6 +82,14 @@ public final class ElectorateRules {
         return state.governance().members().equals(before.governance().members())
                 ? RuleResult.refuse(before, Reason.INVALID, "everyone named has a vote already")
                 : RuleResult.accept(state);
+    }
+
+    /** Makes a guest's own keys those of a member. */
+    static PoolState promote(PoolState before, Account account, long atMillis) {
+        PoolState state = changeRole(before, account, Role.GUEST, Role.MEMBER, ApiKey::isOwn);
+        return account.role() == Role.GUEST && state.cluster().managesGuests()
+                ? GuestRules.admit(state, account.id(), atMillis)
+                : state;
     }
 
     /** Takes the member's vote, API keys and operator role. */
@@ -191,7 +199,13 @@ public final class ElectorateRules {
     }
 
     private static RuleResult notAMember(PoolState state, Account account) {
+        String advice =
+                account.role() == Role.GUEST && state.cluster().managesGuests()
+                        ? "; an operator suspends or deletes a guest with 'sahkar people'"
+                        : "";
         return RuleResult.refuse(
-                state, Reason.INVALID, "%s is not a member with a vote".formatted(account.name()));
+                state,
+                Reason.INVALID,
+                "%s is not a member with a vote%s".formatted(account.name(), advice));
     }
 }

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Actor;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.Command.ReadmitWorker;
@@ -18,6 +19,7 @@ import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.rules.RecordEntry.Action;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.proto.tls.Role;
 import java.util.Base64;
 import java.util.List;
@@ -95,17 +97,63 @@ final class OverturnRules {
             case "issue_key" ->
                     MotionRules.run(state, new RevokeKey(text(json, "key"), now), actor);
             case "revoke_key" -> restoreKey(state, text(json, "key"), actor);
-            case "change_tier" ->
-                    MotionRules.run(
-                            state,
-                            new ChangeAccount(
-                                    "", subject, Optional.empty(), text(json, "before"), now),
-                            actor);
+            case "change_tier" -> restoreTier(state, subject, text(json, "before"), actor);
+            case "suspend" -> reinstate(state, json);
+            case "block_address" ->
+                    ModerationRules.apply(state, new Command.UnblockAddress(subject));
+            case "notice" ->
+                    state.accounts().moderation().notice().equals(text(json, "value"))
+                            ? ModerationRules.apply(state, new Command.SetNotice(""))
+                            : RuleResult.refuse(
+                                    state, Reason.STALE, "this notice is no longer shown");
+            case "lockdown" ->
+                    state.accounts().moderation().lockdown().isActive()
+                            ? ModerationRules.apply(
+                                    state, new Command.SetLockdown(Moderation.Lockdown.NONE))
+                            : RuleResult.refuse(state, Reason.STALE, "the lockdown has ended");
             case "revoke_node" -> restoreNode(state, json);
             case "appoint" -> MotionRules.recall(state, subject, actor);
             case "create_invitation" -> revokeInvitation(state, subject, now);
             default -> RuleResult.refuse(state, Reason.INVALID, whyIrreversible(json));
         };
+    }
+
+    /** The entry must name the account as the record does now, since verifiers compare the two. */
+    private static RuleResult restoreTier(
+            PoolState state, String subject, String tier, Actor actor) {
+        return state.accounts()
+                .findByRecordName(subject)
+                .filter(account -> account.recordName().equals(subject))
+                .map(account ->
+                        MotionRules.run(
+                                state,
+                                new ChangeAccount(
+                                        "",
+                                        account.name(),
+                                        Optional.empty(),
+                                        tier,
+                                        actor.atMillis()),
+                                actor))
+                .orElseGet(() ->
+                        RuleResult.refuse(
+                                state,
+                                Reason.STALE,
+                                "this guest has since been admitted or deleted"));
+    }
+
+    /** Only the overturn is recorded, here and for the other measures against abuse. */
+    private static RuleResult reinstate(PoolState state, JsonNode json) {
+        List<Account> suspended =
+                json.path("accounts")
+                        .valueStream()
+                        .flatMap(
+                                name -> state.accounts().findByRecordName(name.asString()).stream())
+                        .filter(account -> !account.suspension().isEmpty())
+                        .toList();
+        return suspended.isEmpty()
+                ? RuleResult.refuse(
+                        state, Reason.STALE, "none of these accounts is suspended any more")
+                : RuleResult.accept(PeopleRules.reinstate(state, suspended));
     }
 
     private static String whyIrreversible(JsonNode json) {
@@ -116,7 +164,9 @@ final class OverturnRules {
                     "a vote cannot undo a join token or its use; ask an operator to revoke the machine's certificate";
             case "remove_node" -> "its owner removed this machine, and can add it again";
             case "revoke_invitation" -> "a revoked invitation stays revoked; create a new one";
-            case "sign_up", "change_role" ->
+            case "delete_account", "expire_accounts" ->
+                    "a deleted account is gone for good; its holder can sign up again";
+            case "sign_up", "change_role", "admit_account" ->
                     "a vote cannot undo this change of an account; propose to admit, expel, appoint or recall its holder";
             default ->
                     "this entry is not an operator's action that a vote can undo; propose the change itself";
@@ -167,6 +217,11 @@ final class OverturnRules {
     }
 
     private static RuleResult restoreNode(PoolState state, JsonNode json) {
+        Optional<Account> owner = state.accounts().findByRecordName(text(json, "owner"));
+        if (json.has("owner")
+                && owner.isEmpty()) { // Without an owner, it would count as a member's machine.
+            return RuleResult.refuse(state, Reason.STALE, "this machine's account was deleted");
+        }
         NodeRecord node =
                 new NodeRecord(
                         Role.valueOf(text(json, "role").toUpperCase(Locale.ROOT)),
@@ -174,10 +229,7 @@ final class OverturnRules {
                         Long.parseLong(text(json, "number")),
                         new Encoded(Base64.getUrlDecoder().decode(text(json, "public_key"))),
                         json.path("joined_at").asLong(),
-                        state.accounts()
-                                .findByName(text(json, "owner"))
-                                .map(Account::id)
-                                .orElse(""),
+                        owner.map(Account::id).orElse(""),
                         json.path("foreign_micros").asLong());
         Membership members = state.members();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());

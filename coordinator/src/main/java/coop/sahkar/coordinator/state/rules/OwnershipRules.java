@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.coordinator.state.command.Command.EnrolNode;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Role;
 import java.util.Comparator;
@@ -25,6 +26,12 @@ public final class OwnershipRules {
     /** Returns why an account may not add another machine; empty if it may. */
     public static Optional<Refusal> checkCapacity(PoolState state, String accountId) {
         AccountRegistry registry = state.accounts();
+        Account account = registry.accounts().get(accountId);
+        if (account != null && !account.suspension().isEmpty()) {
+            return Optional.of(
+                    new Refusal(
+                            Reason.INVALID, "this account is suspended: " + account.suspension()));
+        }
         if (registry.hasActiveKey(accountId, Role.OPERATOR)) {
             return Optional.empty();
         }

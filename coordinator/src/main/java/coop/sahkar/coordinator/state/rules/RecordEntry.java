@@ -66,6 +66,16 @@ final class RecordEntry {
         CREATE_ACCOUNT,
         CHANGE_ROLE,
         CHANGE_TIER,
+        SUSPEND,
+        REINSTATE,
+        ADMIT_ACCOUNT,
+        DELETE_ACCOUNT,
+        EXPIRE_ACCOUNTS,
+        BLOCK_ADDRESS,
+        UNBLOCK_ADDRESS,
+        NOTICE,
+        LOCKDOWN,
+        END_LOCKDOWN,
         ISSUE_KEY,
         REVOKE_KEY,
         APPOINT,
@@ -88,7 +98,7 @@ final class RecordEntry {
     /** Starts an entry that names its actor. */
     static RecordEntry of(EntryType type, PoolState state, Actor actor) {
         return of(type, actor.atMillis())
-                .put("by", state.accounts().nameOf(actor.account()))
+                .put("by", state.accounts().recordNameOf(actor.account()))
                 .put("key_issued_by", state.accounts().nameOf(actor.keyIssuedBy()))
                 .put("reason", actor.reason())
                 .put("proposal", actor.proposalId());

@@ -255,20 +255,53 @@ public final class RecordRules {
                     spent.put(name, account.spentMicros());
                     earned.put(name, account.earnedMicros());
                 });
+        return post(state, new Posting("", 0, atMillis, spent, earned), atMillis);
+    }
+
+    /** Records how these totals differ from the posted ones. */
+    private static PoolState post(PoolState state, Posting totals, long atMillis) {
         Posting posted = state.governance().posted();
-        SortedMap<String, Long> newlySpent = difference(spent, posted.spentMicros());
-        SortedMap<String, Long> newlyEarned = difference(earned, posted.earnedMicros());
+        SortedMap<String, Long> newlySpent = difference(totals.spentMicros(), posted.spentMicros());
+        SortedMap<String, Long> newlyEarned =
+                difference(totals.earnedMicros(), posted.earnedMicros());
         if (newlySpent.isEmpty() && newlyEarned.isEmpty()) {
             return state;
         }
         return RecordEntry.of(EntryType.POSTING, atMillis)
                 .putAmounts("earned", newlyEarned)
                 .putAmounts("spent", newlySpent)
-                .appendTo(
-                        StateChange.withGovernance(
-                                state,
-                                state.governance()
-                                        .withPosted(new Posting("", 0, atMillis, spent, earned))));
+                .appendTo(StateChange.withGovernance(state, state.governance().withPosted(totals)));
+    }
+
+    /**
+     * Merges ledger accounts into others. A posting moves their posted totals, so that the record
+     * and the ledger still agree.
+     *
+     * @param successors by the name of each account to close, the one that takes it over
+     */
+    static PoolState mergeAccounts(
+            PoolState before, SortedMap<String, String> successors, long atMillis) {
+        PoolState state =
+                StateChange.withLedger(
+                        before, before.ledger().merge(successors, before.policy().ledger()));
+        Posting posted = state.governance().posted();
+        return post(
+                state,
+                new Posting(
+                        "",
+                        0,
+                        posted.atMillis(),
+                        merge(posted.spentMicros(), successors),
+                        merge(posted.earnedMicros(), successors)),
+                atMillis);
+    }
+
+    private static SortedMap<String, Long> merge(
+            SortedMap<String, Long> totals, Map<String, String> successors) {
+        SortedMap<String, Long> merged = new TreeMap<>();
+        totals.forEach((name, micros) ->
+                merged.merge(successors.getOrDefault(name, name), micros, Long::sum));
+        return merged;
     }
 
     private static SortedMap<String, Long> difference(

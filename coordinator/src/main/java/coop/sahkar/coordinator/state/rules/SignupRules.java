@@ -9,13 +9,14 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Invitation.State;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.vote.SigningKey;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Locale;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -34,11 +35,14 @@ public final class SignupRules {
     /** Each start of a coordinator creates a founder's link; older ones are dropped. */
     static final int MAX_FOUNDER_LINKS = 8;
 
-    /** Open sign-up stops at this many accounts, so that invitations keep working. */
+    /**
+     * Below feature level 23, open sign-up stops at this many accounts, so that invitations keep
+     * working.
+     */
     static final int MAX_ACCOUNTS_FOR_GUESTS = AccountRules.MAX_ACCOUNTS / 2;
 
     private static final Pattern NAME = Pattern.compile("(?=.*[a-z])[a-z0-9][a-z0-9._@-]{0,39}");
-    private static final Pattern SEPARATORS = Pattern.compile("[._-]");
+    private static final String SEPARATORS = "._-";
     private static final List<String> RESERVED =
             List.of(Account.COMMONS, "anonymous", "operatorofthehost");
 
@@ -62,6 +66,8 @@ public final class SignupRules {
         AccountRegistry registry = state.accounts();
         long now = invitation.createdAtMillis();
         if (!isWellFormed(invitation)
+                || !(invitation.role().votes()
+                        || (invitation.role() == Role.GUEST && state.cluster().managesGuests()))
                 || registry.invitations().containsKey(invitation.hash())
                 || registry.findInvitation(invitation.id()).isPresent()
                 || invitation.state(registry, now) != State.OPEN) {
@@ -103,7 +109,6 @@ public final class SignupRules {
     private static boolean isWellFormed(Invitation invitation) {
         return invitation.id().matches(AccountRules.ID)
                 && invitation.hash().matches(AccountRules.HASH)
-                && invitation.role().votes()
                 && invitation.usesLeft() >= 1
                 && invitation.usesLeft() <= MAX_USES;
     }
@@ -150,14 +155,22 @@ public final class SignupRules {
         Invitation invitation = registry.invitations().get(signUp.invitationHash());
         // Members who decide also appoint the operators, whatever an older invitation promised.
         Role role =
-                invitation == null
+                invitation == null || invitation.role() == Role.GUEST
                         ? Role.GUEST
                         : state.membersGovern() ? Role.MEMBER : invitation.role();
         boolean guestTier =
                 role == Role.GUEST && registry.access().tiers().containsKey(AccessPolicy.GUEST);
         String tier = guestTier ? AccessPolicy.GUEST : AccessPolicy.MEMBER;
         Account account =
-                new Account(signUp.accountId(), signUp.name(), role, tier, signUp.atMillis(), true);
+                new Account(
+                        signUp.accountId(),
+                        signUp.name(),
+                        role,
+                        tier,
+                        signUp.atMillis(),
+                        true,
+                        "",
+                        details(state, signUp, role));
         registry = registry.with(account);
         if (invitation != null) {
             registry = registry.with(invitation.afterUse());
@@ -186,6 +199,47 @@ public final class SignupRules {
                                 .orElse(next));
     }
 
+    private static GuestDetails details(PoolState state, SignUp signUp, Role role) {
+        if (!state.cluster().managesGuests()) {
+            return GuestDetails.NONE;
+        }
+        Invitation invitation = state.accounts().invitations().get(signUp.invitationHash());
+        String invitationId = invitation == null ? "" : invitation.id();
+        return role == Role.GUEST
+                ? new GuestDetails(
+                        true,
+                        invitationId,
+                        signUp.networkHash(),
+                        signUp.recoveryHash(),
+                        GuestRules.day(signUp.atMillis()))
+                : GuestDetails.invitedBy(invitationId);
+    }
+
+    /**
+     * True if an accepted sign-up created a guest, which changes neither the operators nor the
+     * electorate.
+     */
+    static boolean isNewGuest(PoolState after, SignUp signUp) {
+        return Objects.requireNonNull(after.accounts().accounts().get(signUp.accountId()))
+                .guest()
+                .pseudonymous();
+    }
+
+    /** True unless the invitation with this hash is for members or operators. */
+    public static boolean createsGuest(AccountRegistry registry, String invitationHash) {
+        Invitation invitation = registry.invitations().get(invitationHash);
+        return invitation == null || invitation.role() == Role.GUEST;
+    }
+
+    private static boolean isFull(PoolState state, boolean guest) {
+        if (!guest) {
+            return AccountRules.isFull(state);
+        }
+        return state.cluster().managesGuests()
+                ? AccountRules.countGuests(state.accounts()) >= GuestRules.MAX_GUESTS
+                : state.accounts().accounts().size() >= MAX_ACCOUNTS_FOR_GUESTS;
+    }
+
     /** Returns why a sign-up would be refused. Also called before the command is proposed. */
     public static Optional<SignupProblem> validate(PoolState state, SignUp signUp) {
         AccountRegistry registry = state.accounts();
@@ -200,8 +254,11 @@ public final class SignupRules {
         if (problem.isPresent()) {
             return problem;
         }
-        if (registry.accounts().size()
-                >= (invited ? AccountRules.MAX_ACCOUNTS : MAX_ACCOUNTS_FOR_GUESTS)) {
+        boolean guest = createsGuest(registry, signUp.invitationHash());
+        if (guest && registry.moderation().lockdown().isActive()) {
+            return Optional.of(SignupProblem.SIGNUP_PAUSED);
+        }
+        if (isFull(state, guest)) {
             return Optional.of(SignupProblem.SIGNUP_FULL);
         }
         if (!NAME.matcher(signUp.name()).matches()) {
@@ -229,9 +286,18 @@ public final class SignupRules {
         };
     }
 
-    /** The ledger is keyed by name, so a name that has or will earn credits is taken too. */
+    /**
+     * The ledger is keyed by name, so a name that has or will earn credits is taken too. So is a
+     * deleted guest's that a key's {@code served_by} still trusts.
+     */
     private static boolean isTaken(PoolState state, String name, boolean operator) {
-        String wanted = comparable(name);
+        if (state.cluster().managesGuests()
+                && (GuestRules.isGeneratedId(name)
+                        || state.accounts().keys().values().stream()
+                                .anyMatch(
+                                        key -> key.isActive() && key.servedBy().contains(name)))) {
+            return true;
+        }
         return Stream.of(
                         RESERVED.stream(),
                         operator ? Stream.<String>empty() : STAFF.stream(),
@@ -239,11 +305,27 @@ public final class SignupRules {
                         state.ledger().accounts().keySet().stream(),
                         state.workers().values().stream().map(WorkerRecord::owner))
                 .flatMap(names -> names)
-                .anyMatch(existing -> comparable(existing).equals(wanted));
+                .anyMatch(existing -> isSameName(existing, name));
     }
 
     /** Names that differ only in case and separators count as the same. */
-    private static String comparable(String name) {
-        return SEPARATORS.matcher(name).replaceAll("").toLowerCase(Locale.ROOT);
+    private static boolean isSameName(String one, String other) {
+        int i = nextLetter(one, 0);
+        int k = nextLetter(other, 0);
+        while (i < one.length()
+                && k < other.length()
+                && Character.toLowerCase(one.charAt(i)) == Character.toLowerCase(other.charAt(k))) {
+            i = nextLetter(one, i + 1);
+            k = nextLetter(other, k + 1);
+        }
+        return i == one.length() && k == other.length();
+    }
+
+    private static int nextLetter(String name, int from) {
+        int index = from;
+        while (index < name.length() && SEPARATORS.indexOf(name.charAt(index)) >= 0) {
+            index++;
+        }
+        return index;
     }
 }

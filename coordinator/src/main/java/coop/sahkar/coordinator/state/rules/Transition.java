@@ -148,7 +148,9 @@ public final class Transition {
         }
         next =
                 switch (act.command()) {
-                    case AddKey _,
+                    case SignUp signUp when SignupRules.isNewGuest(result.state(), signUp) -> next;
+                    case Command.ManageAccounts _,
+                            AddKey _,
                             RevokeKey _,
                             SignUp _,
                             ChangeAccount _,
@@ -208,6 +210,7 @@ public final class Transition {
             case CreateInvitation create -> SignupRules.create(state, create.invitation());
             case RevokeInvitation revoke -> SignupRules.revoke(state, revoke.id());
             case SignUp signUp -> SignupRules.signUp(state, signUp);
+            case Command.OfModeration moderation -> ModerationRules.apply(state, moderation);
             case AddKey add -> AccountRules.addKey(state, add.key());
             case RevokeKey revokeKey ->
                     AccountRules.revokeKey(state, revokeKey.keyId(), revokeKey.atMillis());

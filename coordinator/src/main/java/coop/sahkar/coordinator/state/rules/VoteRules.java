@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.rules.KeyApprovalRules.Electorate;
 import coop.sahkar.coordinator.state.rules.RecordEntry.EntryType;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.PoolProfile;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
@@ -43,6 +44,9 @@ public final class VoteRules {
 
     private static final int MAX_ID = 32;
     private static final int MAX_SETTING = 256;
+
+    /** The terms of use are longer than other settings. Older releases refuse them as unknown. */
+    private static final String TERMS = "about.terms";
 
     private VoteRules() {}
 
@@ -145,7 +149,10 @@ public final class VoteRules {
                 || subject.length() > MAX_SUBJECT_CHARS
                 || proposal.changes().size() > MAX_CHANGES
                 || proposal.changes().stream()
-                        .anyMatch(c -> c.name().length() + c.value().length() > MAX_SETTING);
+                        .anyMatch(c ->
+                                c.name().equals(TERMS)
+                                        ? c.value().length() > PoolProfile.MAX_TERMS_CHARS
+                                        : c.name().length() + c.value().length() > MAX_SETTING);
     }
 
     /** Stores a proposal and writes its entry, whose hash the ballots sign. */

@@ -14,6 +14,14 @@ public final class SignUpFixture {
             String keyHash,
             long atMillis) {
         return new Command.SignUp(
-                invitationHash, accountId, name, keyId, keyHash, atMillis, Optional.empty());
+                invitationHash,
+                accountId,
+                name,
+                keyId,
+                keyHash,
+                atMillis,
+                Optional.empty(),
+                "",
+                "");
     }
 }

@@ -88,7 +88,8 @@ final class AdminEndpoint extends JsonService implements MethodRouter {
             return handler.handle(request);
         } catch (SignupService.SignupException refused) {
             SignupProblem problem = refused.problem();
-            return OpenAiErrors.httpError(status(problem), problem.message(), problem.code());
+            return OpenAiErrors.httpError(
+                    status(problem), String.valueOf(refused.getMessage()), problem.code());
         } catch (AttemptLimiter.LimitedException limited) {
             return OpenAiErrors.response(
                     new Problem(
@@ -127,8 +128,9 @@ final class AdminEndpoint extends JsonService implements MethodRouter {
     private static int status(SignupProblem problem) {
         return switch (problem) {
             case NAME_INVALID -> 400;
-            case SIGNUP_CLOSED, SIGNUP_FULL -> 403;
-            case INVITATION_UNKNOWN -> 404;
+            case SIGNUP_CLOSED, SIGNUP_FULL, SIGNUP_PAUSED, ADDRESS_BLOCKED, ACCOUNT_SUSPENDED ->
+                    403;
+            case INVITATION_UNKNOWN, RECOVERY_CODE_UNKNOWN -> 404;
             case NAME_TAKEN -> 409;
             case INVITATION_EXPIRED, INVITATION_REVOKED, INVITATION_USED -> 410;
         };

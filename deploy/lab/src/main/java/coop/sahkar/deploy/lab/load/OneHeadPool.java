@@ -61,7 +61,7 @@ final class OneHeadPool extends StubGatewayPool implements RouteSelector, RouteR
                     new EmptyLog(), OneHeadPool::monotonicMillis, System::currentTimeMillis);
     private final AccessControl gate =
             new AccessControl(
-                    new ApiKeyAuthenticator(new EmptyLog(), ""),
+                    new ApiKeyAuthenticator(new EmptyLog(), "", () -> 0),
                     allowances,
                     new AccountService(
                             new EmptyLog(), new SecureRandom(), System::currentTimeMillis),

@@ -18,6 +18,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -103,7 +104,8 @@ public final class PoolHistory {
                                 accounts,
                                 keys,
                                 DailyUsage.NONE,
-                                new TreeMap<>()),
+                                new TreeMap<>(),
+                                Moderation.NONE),
                         empty.ledger(),
                         empty.cluster(),
                         empty.members(),

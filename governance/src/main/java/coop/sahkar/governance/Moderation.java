@@ -1,0 +1,114 @@
+package coop.sahkar.governance;
+
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.TreeMap;
+
+/**
+ * The operators' measures against abuse, and the users' reports. Immutable.
+ *
+ * @param notice the operators' notice to users and donors; empty if there is none
+ * @param blocks by {@link AddressBlock#hash}, including some that have expired
+ * @param reports oldest first
+ */
+public record Moderation(
+        String notice,
+        Lockdown lockdown,
+        SortedMap<String, AddressBlock> blocks,
+        List<Report> reports) {
+    public static final Moderation NONE =
+            new Moderation("", Lockdown.NONE, new TreeMap<>(), List.of());
+
+    /**
+     * Pauses guests' sign-up, and suspends visitors and the newest guests and guests' machines.
+     *
+     * @param sinceMillis it covers what joined at or after this Unix time
+     * @param reason what those affected read; empty if there is no lockdown
+     */
+    public record Lockdown(long sinceMillis, String reason) {
+        public static final Lockdown NONE = new Lockdown(0, "");
+
+        public boolean isActive() {
+            return !reason.isEmpty();
+        }
+
+        public boolean covers(long joinedAtMillis) {
+            return isActive() && joinedAtMillis >= sinceMillis;
+        }
+    }
+
+    /**
+     * A network from which no visitor or guest is served.
+     *
+     * @param hash a keyed hash of the network, as 64 hex digits
+     * @param prefixBits the length of its prefix; 0 for the network from which an account signed up
+     * @param network in CIDR notation; empty for a sign-up network, whose address is not stored
+     * @param atMillis the Unix time at which it began
+     * @param untilMillis the Unix time at which it ends
+     */
+    public record AddressBlock(
+            String hash,
+            int prefixBits,
+            String network,
+            String reason,
+            long atMillis,
+            long untilMillis) {
+        private static final int ID_DIGITS = 12;
+
+        public String id() {
+            return "blk-" + hash.substring(0, ID_DIGITS);
+        }
+    }
+
+    /**
+     * A user's report of a response. It holds none of the text.
+     *
+     * @param id a keyed hash of the reporter and the response's id
+     * @param reporter a keyed hash of the reporter
+     * @param donors the owners of the workers that took part: account ids, or {@code worker/ID}
+     * @param atMillis Unix time
+     */
+    public record Report(
+            String id, String reporter, Category category, List<String> donors, long atMillis) {
+        /** How long a report is kept. */
+        public static final long LIFETIME_MILLIS = Duration.ofDays(30).toMillis();
+
+        /** What was wrong with the response. */
+        public enum Category {
+            WRONG,
+            HARMFUL,
+            SPAM
+        }
+
+        public Report {
+            donors = List.copyOf(donors);
+        }
+
+        public boolean isExpired(long nowMillis) {
+            return nowMillis - atMillis >= LIFETIME_MILLIS;
+        }
+    }
+
+    public Moderation {
+        blocks = Collections.unmodifiableSortedMap(blocks);
+        reports = List.copyOf(reports);
+    }
+
+    public Moderation withNotice(String text) {
+        return new Moderation(text, lockdown, blocks, reports);
+    }
+
+    public Moderation withLockdown(Lockdown next) {
+        return new Moderation(notice, next, blocks, reports);
+    }
+
+    public Moderation withBlocks(SortedMap<String, AddressBlock> next) {
+        return new Moderation(notice, lockdown, next, reports);
+    }
+
+    public Moderation withReports(List<Report> next) {
+        return new Moderation(notice, lockdown, blocks, next);
+    }
+}
