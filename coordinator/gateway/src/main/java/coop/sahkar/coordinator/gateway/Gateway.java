@@ -29,7 +29,9 @@ import coop.sahkar.coordinator.gateway.admin.InvitationRoutes;
 import coop.sahkar.coordinator.gateway.admin.LedgerRoute;
 import coop.sahkar.coordinator.gateway.admin.MachineRoutes;
 import coop.sahkar.coordinator.gateway.admin.MemberRoutes;
+import coop.sahkar.coordinator.gateway.admin.ModerationRoutes;
 import coop.sahkar.coordinator.gateway.admin.OperatorRoutes;
+import coop.sahkar.coordinator.gateway.admin.PeopleRoutes;
 import coop.sahkar.coordinator.gateway.admin.PolicyPage;
 import coop.sahkar.coordinator.gateway.admin.PoolMonitor;
 import coop.sahkar.coordinator.gateway.admin.PoolPages;
@@ -474,6 +476,8 @@ public final class Gateway implements AutoCloseable {
         new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
         new InvitationRoutes(pool, options).services().forEach(builder::service);
         new AccountRoutes(pool).services().forEach(builder::service);
+        new PeopleRoutes(pool.accessControl()).services().forEach(builder::service);
+        new ModerationRoutes(accounts).services().forEach(builder::service);
         MachineRoutes machine = new MachineRoutes(pool, tools, forwarder);
         machine.services().forEach(builder::service);
         builder.serverListener(

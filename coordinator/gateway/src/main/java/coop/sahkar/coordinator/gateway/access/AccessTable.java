@@ -182,12 +182,25 @@ public final class AccessTable {
             section(
                     "Accounts and keys",
                     row("Sign up", ANYONE).at(PREFER_LEADER).post("/v1/signup", "/v1/signup/check"),
-                    row("Describe the caller", USER).get("/v1/account"),
+                    row("Recover a guest's account", ANYONE)
+                            .at(PREFER_LEADER)
+                            .post("/v1/signup/recover")
+                            .level(FeatureLevel.GUESTS),
+                    row("Describe the caller", USER).get("/v1/account").despiteSuspension(),
+                    row("Renew a guest's recovery code", PERSON)
+                            .at(PREFER_LEADER)
+                            .post("/v1/account/recovery-code")
+                            .level(FeatureLevel.GUESTS),
+                    row("Delete a guest's own account", PERSON)
+                            .at(PREFER_LEADER)
+                            .delete("/v1/account")
+                            .level(FeatureLevel.GUESTS),
                     row("List own keys and machines", PERSON)
                             .get(
                                     "/v1/account/keys",
                                     "/v1/account/machines",
-                                    "/v1/account/signing-keys"),
+                                    "/v1/account/signing-keys")
+                            .despiteSuspension(),
                     row("Create or revoke an own key", PERSON)
                             .at(PREFER_LEADER)
                             .post("/v1/account/keys")
@@ -248,15 +261,18 @@ public final class AccessTable {
                     "Governance",
                     row("List members", KEY_HOLDER)
                             .get("/v1/members")
+                            .despiteSuspension()
                             .forbidden("The list of members needs an API key."),
                     row("Register a signing key", MEMBER)
                             .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys")
+                            .despiteSuspension()
                             .forbidden("Only a member's API key registers a signing key; {caller}.")
                             .level(FeatureLevel.RECORD),
                     row("Name an own device", MEMBER)
                             .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys/{id}")
+                            .despiteSuspension()
                             .forbidden("Only a member's API key names a device; {caller}.")
                             .level(FeatureLevel.DEVICE_NAMES),
                     row("Submit a signed statement", ANYONE)
@@ -267,29 +283,35 @@ public final class AccessTable {
                             .at(PREFER_LEADER)
                             .post("/v1/signing-keys/lookup")
                             .level(FeatureLevel.RECORD),
-                    row("List proposals", USER).get("/v1/proposals"),
+                    row("List proposals", USER).get("/v1/proposals").despiteSuspension(),
                     row("List proposals", ANYONE)
                             .grpc(AccountsGrpc.getListProposalsMethod())
                             .visitors(NAMES_ONLY),
                     row("Propose", VOTER)
                             .at(PREFER_LEADER)
                             .post("/v1/proposals")
+                            .despiteSuspension()
                             .grpc(AccountsGrpc.getProposeMethod())
                             .reason(REQUIRED)
                             .level(FeatureLevel.VOTES),
                     row("Vote without a signing key", VOTER)
                             .at(PREFER_LEADER)
                             .post("/v1/proposals/{id}/vote")
+                            .despiteSuspension()
                             .grpc(AccountsGrpc.getVoteMethod())
                             .level(FeatureLevel.VOTES),
-                    row("Read the policy's settings", USER).get("/v1/policy/settings"),
+                    row("Read the policy's settings", USER)
+                            .get("/v1/policy/settings")
+                            .despiteSuspension(),
                     row("Read the ledger", USER)
                             .get("/v1/ledger")
+                            .despiteSuspension()
                             .visitors(
                                     LABELS_UNLESS_NONE,
                                     "The ledger is open to callers with an API key only."),
                     row("Read the record", USER)
                             .get("/v1/record")
+                            .despiteSuspension()
                             .visitors(
                                     NAMES_ONLY,
                                     "The record is open to callers with an API key only."),
@@ -355,6 +377,51 @@ public final class AccessTable {
                             .get("/v1/findings"),
                     forOperators("Download a backup", "takes a backup").get("/v1/backup"));
 
+    private static final Section PEOPLE =
+            section(
+                    "People",
+                    forOperators("List accounts", "lists the accounts")
+                            .at(PREFER_LEADER)
+                            .get("/v1/people"),
+                    forOperators("Change accounts' tier", "changes tiers")
+                            .at(PREFER_LEADER)
+                            .post("/v1/people/tier")
+                            .reason(FOR_OTHERS_IF_MEMBERS_DECIDE),
+                    forOperators("Suspend accounts", "suspends accounts")
+                            .at(PREFER_LEADER)
+                            .post("/v1/people/suspend")
+                            .reason(REQUIRED)
+                            .level(FeatureLevel.GUESTS),
+                    forOperators(
+                                    "Reinstate, admit or delete accounts",
+                                    "reinstates, admits or deletes accounts")
+                            .at(PREFER_LEADER)
+                            .post("/v1/people/reinstate", "/v1/people/admit", "/v1/people/delete")
+                            .reason(FOR_OTHERS_IF_MEMBERS_DECIDE)
+                            .level(FeatureLevel.GUESTS),
+                    forOperators(
+                                    "Block addresses, start a lockdown",
+                                    "blocks addresses or starts a lockdown")
+                            .at(PREFER_LEADER)
+                            .post("/v1/blocks", "/v1/lockdown")
+                            .reason(REQUIRED)
+                            .level(FeatureLevel.GUESTS),
+                    forOperators("Lift a block, end a lockdown", "lifts a block or ends a lockdown")
+                            .at(PREFER_LEADER)
+                            .delete("/v1/blocks/{id}", "/v1/lockdown")
+                            .reason(OPTIONAL)
+                            .level(FeatureLevel.GUESTS),
+                    forOperators("Set or remove the notice", "sets the notice")
+                            .at(PREFER_LEADER)
+                            .post("/v1/notice")
+                            .delete("/v1/notice")
+                            .reason(OPTIONAL)
+                            .level(FeatureLevel.GUESTS),
+                    forOperators(
+                                    "Read blocks, the lockdown and reports",
+                                    "reads blocks, the lockdown and reports")
+                            .get("/v1/blocks", "/v1/lockdown", "/v1/reports"));
+
     private static final Section NODES =
             section(
                     "Nodes",
@@ -414,7 +481,7 @@ public final class AccessTable {
                                     PublicCertificateGrpc.getChallengeMethod()));
 
     public static final List<Section> SECTIONS =
-            List.of(INFERENCE, STATUS, ACCOUNTS, INVITATIONS, GOVERNANCE, OPERATORS, NODES);
+            List.of(INFERENCE, STATUS, ACCOUNTS, INVITATIONS, GOVERNANCE, OPERATORS, PEOPLE, NODES);
 
     private static final Map<String, Map<HttpMethod, Operation>> BY_PATH = new HashMap<>();
     private static final Map<String, Operation> BY_GRPC_METHOD = new HashMap<>();

@@ -21,6 +21,7 @@ import java.util.Optional;
  * @param hiddenMessage the error for a visitor who may not see the response
  * @param featureLevel the level that the pool needs; services check what only some arguments need
  * @param location which coordinator runs it
+ * @param despiteSuspension whether a suspended caller may use it
  */
 public record Operation(
         String title,
@@ -32,7 +33,8 @@ public record Operation(
         String hiddenMessage,
         ReasonRule reason,
         int featureLevel,
-        Location location) {
+        Location location,
+        boolean despiteSuspension) {
 
     private static final String KEY_REQUIRED =
             "This pool shows this only to callers with an API key.";
@@ -67,6 +69,9 @@ public record Operation(
         return switch (requester.authentication()) {
             case Result.Refused(Problem problem) ->
                     Optional.of(new Denial.Unauthenticated(problem));
+            case Result.Accepted(Caller caller)
+                    when !caller.suspension().isEmpty() && !despiteSuspension ->
+                    Optional.of(new Denial.Forbidden(caller.suspension(), false));
             case Result.Accepted(Caller caller) ->
                     permission.allows(caller, accounts)
                             ? Optional.empty()
@@ -127,6 +132,7 @@ public record Operation(
         private ReasonRule reason = ReasonRule.NONE;
         private int featureLevel = FeatureLevel.NONE;
         private Location location = Location.LOCAL;
+        private boolean despiteSuspension;
 
         Builder(String title, Permission permission) {
             this.title = title;
@@ -194,6 +200,12 @@ public record Operation(
             return this;
         }
 
+        /** Keeps the operation open to suspended callers, who retain their rights as members. */
+        Builder despiteSuspension() {
+            despiteSuspension = true;
+            return this;
+        }
+
         Operation build() {
             return new Operation(
                     title,
@@ -205,7 +217,8 @@ public record Operation(
                     hiddenMessage,
                     reason,
                     featureLevel,
-                    location);
+                    location,
+                    despiteSuspension);
         }
     }
 }

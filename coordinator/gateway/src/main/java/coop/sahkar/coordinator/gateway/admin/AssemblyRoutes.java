@@ -1,10 +1,13 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import com.google.common.base.Strings;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.PeopleService;
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
@@ -12,7 +15,10 @@ import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
@@ -51,7 +57,12 @@ public final class AssemblyRoutes {
     public Map<String, HttpService> services() {
         return Map.of(
                 "/v1/account",
-                new AdminEndpoint(Map.of(HttpMethod.GET, this::account)),
+                new AdminEndpoint(
+                        Map.of(
+                                HttpMethod.GET,
+                                this::account,
+                                HttpMethod.DELETE,
+                                this::deleteAccount)),
                 "/v1/join-tokens",
                 new AdminEndpoint(Map.of(HttpMethod.POST, this::invite)),
                 "/v1/proposals",
@@ -74,7 +85,25 @@ public final class AssemblyRoutes {
                         && VoteRules.members(accounts.localState()).contains(caller.account()));
         json.put("invites", accounts.mayInvite(caller));
         json.put("lends", accounts.mayLend(caller));
+        json.put("suspension", Strings.emptyToNull(caller.suspension()));
+        PoolState state = accounts.localState();
+        boolean needConsent = state.accounts().access().guests().needConsent();
+        (caller.servedBy().isEmpty() && needConsent ? List.of(ServedBy.MEMBERS) : caller.servedBy())
+                .forEach(json.putArray(ServedBy.FIELD)::add);
+        json.put(
+                "guests_serve",
+                (needConsent || state.accounts().access().openSignup() || !state.guests().isEmpty())
+                        && new WorkerStandings(state).allowsGuests(caller.servedBy()));
+        json.set("limits", PolicyPage.limits(caller.tier(), state.settings()));
+        Account account = state.accounts().accounts().get(caller.account());
+        json.put("has_recovery_code", account != null && !account.guest().recoveryHash().isEmpty());
         return Json.response(200, json);
+    }
+
+    private HttpResponse deleteAccount(AdminRequest request) {
+        new PeopleService(accounts).deleteOwn(request.caller());
+        return Json.response(
+                200, Json.object().put("account", request.caller().name()).put("deleted", true));
     }
 
     private HttpResponse invite(AdminRequest request) {

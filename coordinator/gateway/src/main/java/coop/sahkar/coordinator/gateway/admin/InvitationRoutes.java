@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
 import coop.sahkar.proto.Limits;
 import java.util.Locale;
@@ -25,7 +26,7 @@ import java.util.Map;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
-/** The HTTP endpoints for joining a pool: its description, invitations and sign-up. */
+/** The HTTP endpoints for joining a pool: its description, invitations, sign-up and recovery. */
 public final class InvitationRoutes {
     /** Sign-up is open to callers without a key. */
     private static final int MAX_SIGNUP_BYTES = 4096;
@@ -55,7 +56,11 @@ public final class InvitationRoutes {
                 ApiPaths.SIGNUP_CHECK,
                 smallPost(this::check),
                 ApiPaths.SIGNUP,
-                smallPost(this::signUp));
+                smallPost(this::signUp),
+                "/v1/signup/recover",
+                smallPost(this::recover),
+                "/v1/account/recovery-code",
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::renewRecoveryCode)));
     }
 
     static HttpService smallPost(AdminEndpoint.Handler handler) {
@@ -77,6 +82,17 @@ public final class InvitationRoutes {
         json.put("base_url", options.baseUrl(pool));
         json.put("home", options.home() != null);
         json.put("open_signup", access.openSignup());
+        Moderation moderation =
+                pool.accessControl().accounts().localState().accounts().moderation();
+        json.put("terms", access.profile().terms());
+        json.put("notice", moderation.notice());
+        json.put("lockdown", moderation.lockdown().isActive());
+        json.put(
+                "guests_serve",
+                access.guests().needConsent()
+                        || (access.openSignup() && access.guestMachines() > 0));
+        json.put("guest_idle_days", access.guests().idleDays());
+        json.put("guest_machines", access.guestMachines());
         json.put("key_required", !access.anonymous());
         pool.coordinators().forEach(json.putArray("coordinators")::add);
         json.put(
@@ -145,9 +161,33 @@ public final class InvitationRoutes {
                         body.text("secret", ""),
                         body.text("signing_key", ""),
                         ClientAddresses.of(request.context()));
-        ObjectNode json = Json.object().put("account", created.account().name());
+        return signedIn(created);
+    }
+
+    private HttpResponse recover(AdminRequest request) {
+        return signedIn(
+                signups.recover(
+                        signupBody(request).text("code", ""),
+                        ClientAddresses.of(request.context())));
+    }
+
+    private static HttpResponse signedIn(SignupService.SignedUp signedUp) {
+        ObjectNode json =
+                Json.object()
+                        .put("account", signedUp.account().name())
+                        .put("role", signedUp.account().role().label())
+                        .put("key", signedUp.key());
         return Json.response(
-                200, json.put("role", created.account().role().label()).put("key", created.key()));
+                200,
+                signedUp.recoveryCode().isEmpty()
+                        ? json
+                        : json.put("recovery_code", signedUp.recoveryCode()));
+    }
+
+    private HttpResponse renewRecoveryCode(AdminRequest request) {
+        return Json.response(
+                200,
+                Json.object().put("recovery_code", signups.renewRecoveryCode(request.caller())));
     }
 
     /** Applies the size limit again, since the body may have been decompressed. */

@@ -95,7 +95,7 @@ public final class PolicyPage {
         }
     }
 
-    private static ObjectNode limits(Tier tier, PolicySettings settings) {
+    static ObjectNode limits(Tier tier, PolicySettings settings) {
         ObjectNode json = Json.object();
         putLimit(json, "requests_per_minute", tier.requestsPerMinute());
         putLimit(json, "tokens_per_minute", tier.tokensPerMinute());

@@ -1,0 +1,179 @@
+package coop.sahkar.coordinator.gateway.admin;
+
+import com.google.common.base.Strings;
+import com.linecorp.armeria.common.HttpMethod;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ModerationService;
+import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.Moderation;
+import java.time.Duration;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+import tools.jackson.databind.node.ArrayNode;
+import tools.jackson.databind.node.ObjectNode;
+
+/** The HTTP endpoints for the notice, the lockdown, address blocks and reports. */
+public final class ModerationRoutes {
+    private final AccountService accounts;
+    private final ModerationService moderation;
+
+    public ModerationRoutes(AccountService accounts) {
+        this.accounts = accounts;
+        this.moderation = accounts.moderation();
+    }
+
+    /** Returns the services by path. */
+    public Map<String, HttpService> services() {
+        return Map.of(
+                "/v1/notice",
+                        new AdminEndpoint(
+                                Map.of(
+                                        HttpMethod.POST,
+                                        request -> setNotice(request, requireText(request)),
+                                        HttpMethod.DELETE,
+                                        request -> setNotice(request, ""))),
+                "/v1/lockdown",
+                        new AdminEndpoint(
+                                Map.of(
+                                        HttpMethod.GET,
+                                        _ -> lockdown(accounts.latestState()),
+                                        HttpMethod.POST,
+                                        this::lockDown,
+                                        HttpMethod.DELETE,
+                                        this::endLockdown)),
+                "/v1/blocks",
+                        new AdminEndpoint(
+                                Map.of(
+                                        HttpMethod.GET,
+                                        _ -> blocks(),
+                                        HttpMethod.POST,
+                                        this::block)),
+                "/v1/blocks/{id}", new AdminEndpoint(Map.of(HttpMethod.DELETE, this::unblock)),
+                "/v1/reports", new AdminEndpoint(Map.of(HttpMethod.GET, _ -> reports())));
+    }
+
+    private static String requireText(AdminRequest request) {
+        String text = request.body().text("text", "");
+        if (text.isBlank()) {
+            throw new InvalidRequestException(
+                    "text", "text is missing; DELETE removes the notice.");
+        }
+        return text;
+    }
+
+    private HttpResponse setNotice(AdminRequest request, String text) {
+        moderation.setNotice(request.caller(), text);
+        return Json.response(
+                200,
+                Json.object()
+                        .put("notice", accounts.localState().accounts().moderation().notice()));
+    }
+
+    private HttpResponse lockDown(AdminRequest request) {
+        long since =
+                request.optionalBody().integer("since", 0, PeopleRoutes.MAX_UNIX_SECONDS).orElse(0);
+        moderation.lockDown(request.caller(), PeopleRoutes.reason(request), 1_000 * since);
+        return lockdown(accounts.localState());
+    }
+
+    private HttpResponse endLockdown(AdminRequest request) {
+        moderation.endLockdown(request.caller());
+        return lockdown(accounts.localState());
+    }
+
+    private static HttpResponse lockdown(PoolState state) {
+        Moderation.Lockdown lockdown = state.accounts().moderation().lockdown();
+        WorkerStandings standings = new WorkerStandings(state);
+        return Json.response(
+                200,
+                Json.object()
+                        .put("object", "lockdown")
+                        .put("active", lockdown.isActive())
+                        .put("since", lockdown.sinceMillis() / 1_000)
+                        .put("reason", lockdown.reason())
+                        .put(
+                                "accounts",
+                                state.guests().stream()
+                                        .filter(guest -> lockdown.covers(guest.createdAtMillis()))
+                                        .count())
+                        .put(
+                                "machines",
+                                state.workers().keySet().stream()
+                                        .filter(standings::isLockedOut)
+                                        .count()));
+    }
+
+    private HttpResponse blocks() {
+        ObjectNode json = Json.object().put("object", "list");
+        json.putArray("data")
+                .addAll(moderation.blocks().stream().map(ModerationRoutes::json).toList());
+        return Json.response(200, json);
+    }
+
+    private HttpResponse block(AdminRequest request) {
+        JsonFields body = request.body();
+        long seconds =
+                body.integer("seconds", 1, ModerationService.MAX_BLOCK.toSeconds())
+                        .orElseThrow(() ->
+                                new InvalidRequestException(
+                                        "seconds", "seconds is missing; every block expires."));
+        return Json.response(
+                200,
+                json(
+                        moderation.block(
+                                request.caller(),
+                                body.text("network", ""),
+                                Duration.ofSeconds(seconds),
+                                PeopleRoutes.reason(request))));
+    }
+
+    private HttpResponse unblock(AdminRequest request) {
+        moderation.unblock(request.caller(), request.pathParam("id"));
+        return Json.response(
+                200, Json.object().put("id", request.pathParam("id")).put("lifted", true));
+    }
+
+    private static ObjectNode json(Moderation.AddressBlock block) {
+        return Json.object()
+                .put("object", "block")
+                .put("id", block.id())
+                .put("network", Strings.emptyToNull(block.network()))
+                .put("reason", block.reason())
+                .put("expires_at", block.untilMillis() / 1_000);
+    }
+
+    private HttpResponse reports() {
+        PoolState state = accounts.latestState();
+        Set<String> guests = state.guests().stream().map(Account::id).collect(Collectors.toSet());
+        ObjectNode json = Json.object().put("object", "list");
+        ArrayNode data = json.putArray("data");
+        for (ModerationService.DonorReports donor : moderation.reportsByDonor(state)) {
+            ObjectNode row =
+                    data.addObject()
+                            .put("donor", state.accounts().nameOf(donor.donor()))
+                            .put("guest", guests.contains(donor.donor()))
+                            .put("reports", donor.reports().size())
+                            .put("reporters", donor.reporters())
+                            .put("last_at", donor.reports().getLast().atMillis() / 1_000);
+            ObjectNode categories = row.putObject("categories");
+            for (Moderation.Report.Category category : Moderation.Report.Category.values()) {
+                categories.put(
+                        category.name().toLowerCase(Locale.ROOT),
+                        donor.reports().stream()
+                                .filter(report -> report.category() == category)
+                                .count());
+            }
+        }
+        return Json.response(200, json);
+    }
+}
