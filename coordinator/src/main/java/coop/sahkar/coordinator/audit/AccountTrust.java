@@ -9,7 +9,10 @@ import java.util.SequencedMap;
  * leader trusts none yet, and so checks more often. Pure.
  */
 final class AccountTrust {
-    /** An account with this many consecutive passes is trusted like a member, as in BOINC. */
+    /**
+     * An account with this many consecutive passes is checked only as its shards are used, as in
+     * BOINC.
+     */
     private static final int TRUSTED_PASSES = 10;
 
     /** Each pass lengthens the time between checks by one interval, up to this many. */

@@ -169,6 +169,7 @@ public final class AuditLoop implements AutoCloseable {
                 .removeIf(worker ->
                         worker.state() != State.CONNECTED
                                 || log.state().members().excluded().containsKey(worker.workerId())
+                                || liveness.standings(log.state()).isStranger(worker.workerId())
                                 || worker.shards().stream().noneMatch(ShardStatus::serving));
         return serving;
     }

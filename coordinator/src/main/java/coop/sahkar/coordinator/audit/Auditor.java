@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.ledger.Work;
@@ -25,6 +26,7 @@ import java.util.TreeSet;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -80,7 +82,10 @@ final class Auditor {
         this.unixMillis = unixMillis;
     }
 
-    /** Adds the tokens of each probe to those of the running trial. */
+    /**
+     * Adds the tokens of each probe to those of the running trial, and keeps probes off guests'
+     * workers.
+     */
     private final class CountingRunner implements ProbeRunner {
         private final ProbeRunner delegate;
 
@@ -92,7 +97,7 @@ final class Auditor {
         public ProbeResult run(
                 ProbeRequest probe, Collection<String> avoid, Collection<String> prefer)
                 throws InterruptedException {
-            ProbeResult result = delegate.run(probe, avoid, prefer);
+            ProbeResult result = delegate.run(probe, withGuests(avoid), prefer);
             if (result instanceof ProbeResult.Completed completed) {
                 promptTokens += completed.promptTokens();
                 completionTokens += completed.tokens().size();
@@ -107,7 +112,16 @@ final class Auditor {
                 Collection<String> prefer,
                 List<Integer> tokens)
                 throws InterruptedException {
-            return delegate.isNearTie(probe, avoid, prefer, tokens);
+            return delegate.isNearTie(probe, withGuests(avoid), prefer, tokens);
+        }
+
+        private List<String> withGuests(Collection<String> avoid) {
+            PoolState state = log.state();
+            WorkerStandings standings = new WorkerStandings(state);
+            return Stream.concat(
+                            avoid.stream(),
+                            state.workers().keySet().stream().filter(standings::isStranger))
+                    .toList();
         }
     }
 
@@ -192,20 +206,19 @@ final class Auditor {
         }
     }
 
-    /** Exclusions of workers that the pool has forgotten do not count. */
-    static boolean mayExclude(PoolState state) {
-        long excluded =
-                state.members().excluded().keySet().stream()
-                        .filter(id -> state.workers().containsKey(id))
-                        .count();
-        return excluded == 0 || (excluded + 1) * WORKERS_PER_EXCLUSION <= state.workers().size();
+    /** Only the members' workers count, and none that the pool has forgotten. */
+    static boolean mayExclude(PoolState state, WorkerStandings standings) {
+        List<String> workers =
+                state.workers().keySet().stream().filter(id -> !standings.isStranger(id)).toList();
+        long excluded = workers.stream().filter(state.members().excluded()::containsKey).count();
+        return excluded == 0 || (excluded + 1) * WORKERS_PER_EXCLUSION <= workers.size();
     }
 
     private void exclude(PoolState state, String worker, Score score) {
         String reason =
                 "in %d of %d trials its output differed from that of two routes that agreed; its memory, CPU or GPU may be faulty"
                         .formatted(score.failedTrials(), score.conclusiveTrials());
-        if (!mayExclude(state)) {
+        if (!mayExclude(state, new WorkerStandings(state))) {
             LOG.warn(
                     "{} computes wrong results ({}), but a quarter of the workers are already excluded: investigate, and exclude it with 'sahkar workers exclude'",
                     worker,

@@ -55,6 +55,9 @@ final class CheckedWorker {
     /** Its consecutive checks without a pass. */
     int setbacks;
 
+    /** The consecutive checks of its shards for which it has returned no result while connected. */
+    int declined;
+
     String dispute = "";
 
     /** The layers of its last dispute or fault, which are checked first. */
@@ -100,10 +103,10 @@ final class CheckedWorker {
             return since.millis() + (stranger || returned ? 0 : intervalMillis);
         }
         long rows = shard.rowsComputed() - since.rows();
-        if (rows == 0) {
+        if (rows == 0 && !stranger) { // a guest could understate its rows
             return Long.MAX_VALUE;
         }
-        boolean littleUsed = trust.isTrusted(account) && rows < ROWS_PER_CHECK;
+        boolean littleUsed = rows == 0 || (trust.isTrusted(account) && rows < ROWS_PER_CHECK);
         return since.millis()
                 + intervalMillis
                         * (littleUsed ? AccountTrust.MAX_INTERVALS : trust.intervals(account));
@@ -128,8 +131,13 @@ final class CheckedWorker {
         return confirmed.contains(layers);
     }
 
+    void forgetConfirmations() {
+        confirmed.clear();
+    }
+
     void onQuarantined() {
         cleared = false;
+        declined = 0;
         passes = 0;
         dispute = "";
         confirmed.clear();

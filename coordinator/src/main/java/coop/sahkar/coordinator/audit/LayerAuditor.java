@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.audit;
 
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.audit.LayerCheck.Verdict;
 import coop.sahkar.coordinator.audit.LayerCheck.Witness;
 import coop.sahkar.coordinator.liveness.CheckBoard;
@@ -17,11 +18,12 @@ import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.SortedMap;
+import java.util.SequencedMap;
 import java.util.TreeMap;
 import java.util.random.RandomGenerator;
 import java.util.regex.Matcher;
@@ -41,7 +43,10 @@ import org.slf4j.LoggerFactory;
 public final class LayerAuditor {
     private static final Logger LOG = LoggerFactory.getLogger(LayerAuditor.class);
 
-    /** Checks of serving shards and of other workers each have this many places. */
+    /**
+     * Checks of serving shards and of other workers each have this many places, and guests' have
+     * their own.
+     */
     private static final int MAX_OPEN_CHECKS = 32;
 
     /** A task may take this long, plus the download of its layers over a slow link. */
@@ -49,6 +54,12 @@ public final class LayerAuditor {
 
     private static final long SLOW_BYTES_PER_MILLI = 500;
     private static final int PASSES_TO_RETURN = 3;
+
+    /**
+     * After this many consecutive checks, a guest is quarantined if it declined them, and otherwise
+     * doubtful if it passed none.
+     */
+    private static final int MAX_EVADED_CHECKS = 3;
 
     /**
      * After a setback, or a task that it has declined, a worker waits up to this many intervals.
@@ -71,8 +82,8 @@ public final class LayerAuditor {
     private final AccountTrust trust = new AccountTrust();
     private final WitnessSelector selector;
 
-    /** By the subject's id. */
-    private final SortedMap<String, LayerCheck> checks = new TreeMap<>();
+    /** By the subject's id, oldest first. */
+    private final SequencedMap<String, LayerCheck> checks = new LinkedHashMap<>();
 
     private final List<Pending> pending = new ArrayList<>();
     private final List<Command> commands = new ArrayList<>();
@@ -89,7 +100,7 @@ public final class LayerAuditor {
         this.board = liveness.checks();
         this.counts = counts;
         this.random = random;
-        this.selector = new WitnessSelector(workers, trust, board, random);
+        this.selector = new WitnessSelector(workers, board, random);
     }
 
     /** Reads the board, posts the next tasks there, and returns the commands to propose. */
@@ -103,8 +114,11 @@ public final class LayerAuditor {
         selector.update(state, now);
         board.takeSelfTestFailures().forEach(this::onSelfTestFailure);
         pending.removeIf(this::collect);
-        checks.values().removeIf(this::advance);
-        startChecks();
+        for (boolean ofGuests :
+                List.of(false, true)) { // members' checks get the free witnesses first
+            checks.values().removeIf(check -> isOfGuest(check) == ofGuests && advance(check));
+            startChecks(ofGuests);
+        }
         Map<String, List<CheckBoard.Task>> tasks = new TreeMap<>();
         pending.forEach(one ->
                 tasks.computeIfAbsent(one.worker().id, _ -> new ArrayList<>()).add(one.task()));
@@ -168,6 +182,10 @@ public final class LayerAuditor {
                 });
     }
 
+    private static boolean isOfGuest(LayerCheck check) {
+        return check.kind != LayerCheck.Kind.MEMBER;
+    }
+
     private void abandon(String subject) {
         checks.remove(subject);
         pending.removeIf(one -> one.check().subject.equals(subject));
@@ -181,7 +199,7 @@ public final class LayerAuditor {
         CheckBoard.Result result = board.result(one.task().id()).orElse(null);
         if (result instanceof CheckBoard.Computed computed) {
             if (isSubject) {
-                check.onClaim(computed);
+                onClaim(worker, check, computed);
             } else {
                 check.onVote(worker.id, computed.fingerprints());
             }
@@ -196,7 +214,9 @@ public final class LayerAuditor {
         String reason =
                 result instanceof CheckBoard.Declined(String text) ? text : "no result came";
         check.problem = isSubject ? reason : "witness %s: %s".formatted(worker.id, reason);
-        if (!isSubject && worker.isAvailable()) {
+        // A guest's rows may be what the witness could not compute.
+        boolean guestsRows = result != null && isOfGuest(check) && check.shard != null;
+        if (!isSubject && worker.isAvailable() && !guestsRows) {
             worker.nextTestimonyMillis =
                     now
                             + interval
@@ -205,6 +225,17 @@ public final class LayerAuditor {
                                             : MAX_RETRY_INTERVALS);
         }
         return true;
+    }
+
+    /** A guest cannot make its witnesses download more than one split unit. */
+    private void onClaim(CheckedWorker subject, LayerCheck check, CheckBoard.Computed claim) {
+        if (!subject.stranger
+                || selector.units(check.layers().modelId())
+                        .anyMatch(unit -> unit.span().equals(claim.layers()))) {
+            check.onClaim(claim);
+        } else {
+            check.problem = "it answered for layers that are no split unit";
+        }
     }
 
     /** Asks the witnesses that a check lacks, or concludes it; returns true if it has ended. */
@@ -250,7 +281,7 @@ public final class LayerAuditor {
     private void assign(CheckedWorker worker, LayerCheck check, @Nullable Span shard) {
         long downloadMillis = 0;
         if (shard == null) {
-            selector.charge(worker, check.layers());
+            selector.charge(worker, check);
             downloadMillis = selector.bytes(check.layers()) / SLOW_BYTES_PER_MILLI;
         }
         CheckBoard.Task task =
@@ -262,11 +293,12 @@ public final class LayerAuditor {
     /** A check that can start; without a shard, one of the worker's CPU. */
     private record Due(CheckedWorker worker, @Nullable ShardStatus shard, long sinceMillis) {}
 
-    private void startChecks() {
+    private void startChecks(boolean ofGuests) {
         List<Due> due =
                 workers.values().stream()
                         .filter(worker ->
-                                worker.isAvailable()
+                                worker.stranger == ofGuests
+                                        && worker.isAvailable()
                                         && now >= worker.nextCheckMillis
                                         && !checks.containsKey(worker.id))
                         .flatMap(worker -> nextCheck(worker).stream())
@@ -275,7 +307,11 @@ public final class LayerAuditor {
                         .toList();
         for (Due next : due) {
             boolean onCpu = next.shard() == null;
-            if (checks.values().stream().filter(check -> (check.shard == null) == onCpu).count()
+            if (checks.values().stream()
+                                    .filter(check ->
+                                            isOfGuest(check) == ofGuests
+                                                    && (check.shard == null) == onCpu)
+                                    .count()
                             < MAX_OPEN_CHECKS
                     && !(onCpu && busy().containsKey(next.worker().id))) {
                 start(next.worker(), next.shard());
@@ -295,11 +331,18 @@ public final class LayerAuditor {
                                     trust.waitsUntilMillis(worker.account))));
         }
         return worker.serving().stream()
+                .filter(shard -> !worker.stranger || isAssigned(worker, shard.key()))
                 .map(shard -> new Due(worker, shard, worker.dueMillis(shard, trust, interval)))
                 .min(Comparator.comparingLong(Due::sinceMillis))
                 .or(() ->
                         Optional.of(new Due(worker, null, worker.nextCheckMillis))
                                 .filter(_ -> worker.suspected));
+    }
+
+    private boolean isAssigned(CheckedWorker worker, ShardKey shard) {
+        return state.placement().of(worker.id).stream()
+                .anyMatch(assigned ->
+                        shard.equals(new ShardKey(assigned.modelId(), assigned.span())));
     }
 
     private void start(CheckedWorker worker, @Nullable ShardStatus shard) {
@@ -314,7 +357,7 @@ public final class LayerAuditor {
                             shard == null ? null : shard.span(),
                             random.nextLong(),
                             worker.quarantined ? 2 : selector.quorum(),
-                            selector.isTrusted(worker));
+                            selector.kindOf(worker));
             checks.put(worker.id, check);
             assign(worker, check, check.shard);
         } else if (shard != null || !state.models().isEmpty()) {
@@ -322,11 +365,16 @@ public final class LayerAuditor {
         }
     }
 
-    /** No other worker can judge this one, so its own self-test has to. */
+    /**
+     * No other worker can judge this one, so its own self-test has to. A guest waits for a member's
+     * worker instead, if the pool has one.
+     */
     private void withoutWitness(CheckedWorker worker) {
         worker.nextCheckMillis = now + interval;
         Exclusion exclusion = state.members().excluded().get(worker.id);
-        if (exclusion == null) {
+        if (selector.kindOf(worker) == LayerCheck.Kind.ADMISSION) {
+            worker.setbacks++; // the next attempt takes another model
+        } else if (exclusion == null) {
             worker.cleared |= worker.dispute.isEmpty();
         } else if (exclusion
                 .reason()
@@ -355,12 +403,15 @@ public final class LayerAuditor {
                 && (verdict != Verdict.UNDECIDED || worker.setbacks >= MAX_RETRY_INTERVALS)) {
             worker.onChecked(new ShardKey(check.layers().modelId(), check.shard), now);
         }
+        if (worker.stranger && check.shard != null) {
+            countEvasion(worker, check, new ShardKey(check.layers().modelId(), check.shard));
+        }
         switch (verdict) {
             case PASSED -> onPassed(worker, check);
             case FAULTY -> {
                 counts.record(worker.id, new TrialResult.Outvoted());
                 worker.recheck = check.layers();
-                if (worker.stranger || Auditor.mayExclude(state)) {
+                if (worker.stranger || Auditor.mayExclude(state, liveness.standings(state))) {
                     quarantine(worker.id, check.finding());
                 } else {
                     onDispute(worker, check, "a quarter of the workers are excluded already");
@@ -376,6 +427,26 @@ public final class LayerAuditor {
                     withoutWitness(worker);
                 }
             }
+        }
+    }
+
+    /**
+     * A guest that avoids verdicts loses its confirmations, and one that declines checks its
+     * layers.
+     */
+    private void countEvasion(CheckedWorker guest, LayerCheck check, ShardKey shard) {
+        if (guest.setbacks >= MAX_EVADED_CHECKS) {
+            guest.forgetConfirmations();
+        }
+        if (check.hasClaim()) {
+            guest.declined = 0;
+        } else if (guest.isAvailable()
+                && guest.serving().stream().anyMatch(served -> served.key().equals(shard))
+                && ++guest.declined >= MAX_EVADED_CHECKS) {
+            quarantine(
+                    guest.id,
+                    "it declined %d checks in a row of %s"
+                            .formatted(MAX_EVADED_CHECKS, ModelNames.of(shard.modelId())));
         }
     }
 

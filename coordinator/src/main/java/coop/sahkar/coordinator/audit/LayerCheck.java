@@ -15,7 +15,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * One check of a worker, the subject: its result for some layers, and the witnesses' results for
  * the same input. One witness that agrees passes it. It is faulty only if several agree with each
- * other against it. Pure.
+ * other against it, a member's worker among them. Guests may collude in any number, so a guest's
+ * vote never counts against a member's. Pure.
  */
 final class LayerCheck {
     /** No check asks more witnesses, including those that decline. */
@@ -34,9 +35,21 @@ final class LayerCheck {
      * A worker that recomputes the layers.
      *
      * @param party what it shares with other workers that have only one vote together
-     * @param trusted whether its account is a member's, or has passed many checks
+     * @param member whether it is a member's worker
      */
-    record Witness(String workerId, String party, boolean trusted) {}
+    record Witness(String workerId, String party, boolean member) {}
+
+    /** Whose check it is, which determines what guests' votes can achieve without a member's. */
+    enum Kind {
+        /** Of a member's worker: no guest is asked. */
+        MEMBER,
+        /** Of a guest's worker that is new, quarantined or in dispute: nothing. */
+        ADMISSION,
+        /** Of another guest's worker: a pass. */
+        ROUTINE,
+        /** In a pool without a member's worker: a pass, or a dispute. */
+        GUESTS_ONLY
+    }
 
     private record Vote(Witness witness, Fingerprints result) {}
 
@@ -50,7 +63,7 @@ final class LayerCheck {
     /** The witnesses that convict the subject while others could still be asked. */
     private final int quorum;
 
-    private final boolean subjectTrusted;
+    final Kind kind;
     private final List<Witness> asked = new ArrayList<>();
     private final List<Vote> supporters = new ArrayList<>();
     private final List<Vote> accusers = new ArrayList<>();
@@ -66,13 +79,13 @@ final class LayerCheck {
             @Nullable Span shard,
             long seed,
             int quorum,
-            boolean subjectTrusted) {
+            Kind kind) {
         this.subject = subject;
         this.layers = layers;
         this.shard = shard;
         this.seed = seed;
         this.quorum = quorum;
-        this.subjectTrusted = subjectTrusted;
+        this.kind = kind;
     }
 
     HeldShard layers() {
@@ -83,8 +96,30 @@ final class LayerCheck {
         return claim != null;
     }
 
+    /** True if a witness that can cause a dispute disagrees. */
     boolean hasAccuser() {
-        return !accusers.isEmpty();
+        return kind == Kind.GUESTS_ONLY ? !accusers.isEmpty() : hasMember(accusers);
+    }
+
+    /** True if only a member's vote can end the check now. */
+    boolean needsMember() {
+        return kind == Kind.ADMISSION || !accusers.isEmpty();
+    }
+
+    /** True if no guest's vote can change the verdict until a member has voted. */
+    boolean ignoresGuests() {
+        return kind == Kind.MEMBER || (kind == Kind.ADMISSION && !hasMember(accusers));
+    }
+
+    private static boolean hasMember(List<Vote> votes) {
+        return votes.stream().anyMatch(vote -> vote.witness().member());
+    }
+
+    /** Returns the votes of one side, without those of guests if a member is on the other. */
+    private static List<Vote> counted(List<Vote> side, List<Vote> other) {
+        return hasMember(other)
+                ? side.stream().filter(vote -> vote.witness().member()).toList()
+                : side;
     }
 
     private Fingerprints claimed() {
@@ -114,6 +149,7 @@ final class LayerCheck {
 
     boolean mayAsk(Witness witness) {
         return asked.size() < MAX_WITNESSES
+                && (witness.member() || !ignoresGuests())
                 && asked.stream().noneMatch(other -> other.party().equals(witness.party()));
     }
 
@@ -134,15 +170,18 @@ final class LayerCheck {
         return a.size() == b.size() && !a.compare(b).isFault();
     }
 
-    /** The largest group of accusers that agree on a finite result. */
+    /** The largest group of accusers that agree on a finite result, if possible with a member. */
     private List<Vote> majority() {
-        List<Vote> finite = accusers.stream().filter(vote -> vote.result().isFinite()).toList();
+        List<Vote> finite =
+                counted(accusers, supporters).stream()
+                        .filter(vote -> vote.result().isFinite())
+                        .toList();
         return finite.stream()
                 .map(vote ->
                         finite.stream()
                                 .filter(other -> agree(vote.result(), other.result()))
                                 .toList())
-                .max(Comparator.comparingInt(List::size))
+                .max(Comparator.comparing(LayerCheck::hasMember).thenComparingInt(List::size))
                 .orElse(List.of());
     }
 
@@ -152,7 +191,9 @@ final class LayerCheck {
      */
     int missingWitnesses() {
         int majority = majority().size();
-        return majority < 2 ? 1 : Math.max(1, quorum + supporters.size() - majority);
+        return majority < 2
+                ? 1
+                : Math.max(1, quorum + counted(supporters, accusers).size() - majority);
     }
 
     /**
@@ -168,28 +209,34 @@ final class LayerCheck {
         boolean finite = claimed().isFinite();
         int needed =
                 exhausted ? (finite ? 2 : 1) : quorum; // a worker's own NaN confirms one witness
-        if (majority.size() - supporters.size() >= needed
-                && (!subjectTrusted
-                        || majority.stream().anyMatch(vote -> vote.witness().trusted()))) {
+        int support = counted(supporters, accusers).size();
+        if (majority.size() - support >= needed && hasMember(majority)) {
             return Optional.of(Verdict.FAULTY);
         }
-        if (supporters.size() >= Math.max(majority.size(), finite || exhausted ? 1 : 2)) {
+        if (support >= Math.max(majority.size(), finite || exhausted ? 1 : 2)) {
             problem = finite ? "" : "the layers give NaN or infinite values on its witnesses too";
             return Optional.of(finite ? Verdict.PASSED : Verdict.UNDECIDED);
         }
-        return Optional.of(accusers.isEmpty() ? Verdict.UNDECIDED : Verdict.DISPUTED)
+        return Optional.of(hasAccuser() ? Verdict.DISPUTED : Verdict.UNDECIDED)
                 .filter(_ -> exhausted);
     }
 
-    /** Returns the ids of the witnesses that a verdict has proven wrong. */
+    /**
+     * Returns the ids of the witnesses that a member's vote has proven wrong. A guest chooses the
+     * input of its own check, so that proves nothing about a member.
+     */
     List<String> outvoted(Verdict verdict) {
         List<Vote> wrong =
                 switch (verdict) {
-                    case PASSED -> accusers;
+                    case PASSED -> hasMember(supporters) ? accusers : List.of();
                     case FAULTY -> supporters;
                     case DISPUTED, UNDECIDED -> List.of();
                 };
-        return wrong.stream().map(vote -> vote.witness().workerId()).toList();
+        return wrong.stream()
+                .map(Vote::witness)
+                .filter(witness -> kind == Kind.MEMBER || !witness.member())
+                .map(Witness::workerId)
+                .toList();
     }
 
     /**

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
@@ -35,46 +36,72 @@ final class WitnessSelector {
     private static final long DAY_MILLIS = TimeUnit.DAYS.toMillis(1);
 
     /**
-     * A conviction takes two witnesses, and one more per this many workers, since false witnesses
-     * may collude.
+     * A conviction takes two witnesses, and one more per this many members' workers, since faulty
+     * witnesses may agree.
      */
     private static final int WORKERS_PER_WITNESS = 10;
 
     private static final int MAX_QUORUM = 5;
 
     private final Map<String, CheckedWorker> workers;
-    private final AccountTrust trust;
+
     private final CheckBoard board;
     private final RandomGenerator random;
     private PoolState state = PoolState.EMPTY;
     private long nowMillis = Long.MIN_VALUE;
-    private double budgetBytes = MIN_DAILY_BYTES;
+    private final Budget membersBudget = new Budget();
+    private final Budget guestsBudget = new Budget();
+    private boolean hasMembers;
+
+    /** The downloads that are left for the checks of members' workers, or for those of guests'. */
+    private static final class Budget {
+        double bytes = MIN_DAILY_BYTES;
+
+        void refill(double placedBytes, long elapsedMillis) {
+            double daily = Math.max(MIN_DAILY_BYTES, placedBytes / BYTES_PER_DOWNLOAD);
+            bytes = Math.min(daily, bytes + daily * elapsedMillis / DAY_MILLIS);
+        }
+    }
 
     /**
      * @param workers a live view of the leader's records, by worker id
      */
-    WitnessSelector(
-            Map<String, CheckedWorker> workers,
-            AccountTrust trust,
-            CheckBoard board,
-            RandomGenerator random) {
+    WitnessSelector(Map<String, CheckedWorker> workers, CheckBoard board, RandomGenerator random) {
         this.workers = workers;
-        this.trust = trust;
+
         this.board = board;
         this.random = random;
     }
 
     void update(PoolState newState, long newMillis) {
         state = newState;
-        double placedBytes =
-                state.placement().assignments().values().stream()
-                        .flatMap(List::stream)
-                        .mapToLong(shard -> bytes(new HeldShard(shard.modelId(), shard.span())))
-                        .sum();
-        double daily = Math.max(MIN_DAILY_BYTES, placedBytes / BYTES_PER_DOWNLOAD);
         long elapsed = nowMillis == Long.MIN_VALUE ? 0 : newMillis - nowMillis;
-        budgetBytes = Math.min(daily, budgetBytes + daily * elapsed / DAY_MILLIS);
+        membersBudget.refill(placedBytes(false), elapsed);
+        guestsBudget.refill(placedBytes(true), elapsed);
         nowMillis = newMillis;
+        hasMembers = workers.values().stream().anyMatch(this::isMemberWitness);
+    }
+
+    /**
+     * A member's worker counts while it is offline too, or guests could admit each other at night.
+     */
+    private boolean isMemberWitness(CheckedWorker worker) {
+        return !worker.stranger
+                && !state.members().excluded().containsKey(worker.id)
+                && (!worker.presence.isReporting()
+                        || worker.presence.traits().has(Capability.LAYER_CHECKS));
+    }
+
+    private double placedBytes(boolean ofGuests) {
+        return workers.values().stream()
+                .filter(worker -> worker.stranger == ofGuests)
+                .flatMap(worker -> state.placement().of(worker.id).stream())
+                .mapToLong(shard -> bytes(new HeldShard(shard.modelId(), shard.span())))
+                .sum();
+    }
+
+    private Budget budget(CheckedWorker subject) {
+        return subject.stranger ? guestsBudget : membersBudget;
     }
 
     long bytes(HeldShard layers) {
@@ -85,12 +112,24 @@ final class WitnessSelector {
     }
 
     int quorum() {
-        long available = workers.values().stream().filter(CheckedWorker::isAvailable).count();
+        long available =
+                workers.values().stream()
+                        .filter(worker -> !worker.stranger && worker.isAvailable())
+                        .count();
         return Math.clamp(2 + (available - 1) / WORKERS_PER_WITNESS, 2, MAX_QUORUM);
     }
 
-    boolean isTrusted(CheckedWorker worker) {
-        return !worker.stranger || trust.isTrusted(worker.account);
+    /** Returns the kind of a worker's next check. */
+    LayerCheck.Kind kindOf(CheckedWorker subject) {
+        if (!subject.stranger) {
+            return LayerCheck.Kind.MEMBER;
+        }
+        if (!hasMembers) {
+            return LayerCheck.Kind.GUESTS_ONLY;
+        }
+        return subject.cleared && !subject.suspected && subject.recheck == null
+                ? LayerCheck.Kind.ROUTINE
+                : LayerCheck.Kind.ADMISSION;
     }
 
     /**
@@ -104,7 +143,7 @@ final class WitnessSelector {
                                 .filter(unit -> contains(shard.span(), unit.span()))
                                 .toList());
         Collections.shuffle(units, random);
-        boolean mayDownload = budgetBytes > 0;
+        boolean mayDownload = budget(subject).bytes > 0;
         return units.stream()
                 .filter(unit -> candidates(subject, unit).findAny().isPresent())
                 .map(unit ->
@@ -160,8 +199,16 @@ final class WitnessSelector {
                 });
     }
 
-    /** A stranger's machines do not vouch for each other. */
+    /** Returns the workers that can be a check's first witness. */
     Stream<CheckedWorker> candidates(CheckedWorker subject, HeldShard layers) {
+        LayerCheck.Kind kind = kindOf(subject);
+        boolean guestsSuffice =
+                kind == LayerCheck.Kind.ROUTINE || kind == LayerCheck.Kind.GUESTS_ONLY;
+        return witnesses(subject, layers).filter(worker -> guestsSuffice || !worker.stranger);
+    }
+
+    /** A guest's machines do not vouch for each other. */
+    private Stream<CheckedWorker> witnesses(CheckedWorker subject, HeldShard layers) {
         return workers.values().stream()
                 .filter(worker ->
                         !worker.id.equals(subject.id)
@@ -185,7 +232,8 @@ final class WitnessSelector {
     }
 
     /**
-     * Returns the best witness that a check has not asked; it may be busy.
+     * Returns the best witness that a check has not asked; it may be busy. A member's worker comes
+     * first, unless it would overdraw the budget in a check that guests can pass.
      *
      * @param busy by worker id, the layers that it is obtaining or computing
      */
@@ -193,19 +241,23 @@ final class WitnessSelector {
         HeldShard layers = check.layers();
         List<CheckedWorker> candidates =
                 new ArrayList<>(
-                        candidates(subject, layers)
+                        witnesses(subject, layers)
                                 .filter(worker -> check.mayAsk(witness(worker)))
                                 .toList());
         Collections.shuffle(candidates, random);
+        boolean mayDownload = check.needsMember() || budget(subject).bytes > 0;
         return candidates.stream()
                 .min(
                         Comparator.comparing((CheckedWorker worker) ->
-                                        worker.account.equals(subject.account))
+                                        subject.stranger
+                                                && (worker.stranger
+                                                        || !(mayDownload || has(worker, layers))))
+                                .thenComparing(worker -> worker.account.equals(subject.account))
                                 .thenComparing(worker -> worker.stranger && !worker.cleared)
                                 .thenComparing(worker ->
                                         !has(worker, layers) && !layers.equals(busy.get(worker.id)))
                                 .thenComparing(worker -> busy.containsKey(worker.id))
-                                .thenComparing(worker -> !isTrusted(worker)))
+                                .thenComparing(worker -> worker.stranger))
                 .map(this::witness);
     }
 
@@ -213,12 +265,14 @@ final class WitnessSelector {
         return new Witness(
                 worker.id,
                 worker.stranger ? worker.account : "worker/" + worker.id,
-                isTrusted(worker));
+                !worker.stranger);
     }
 
     /** Charges a task's download. First checks and confirmations may overdraw the budget. */
-    void charge(CheckedWorker worker, HeldShard layers) {
-        budgetBytes -= has(worker, layers) ? 0 : bytes(layers);
+    void charge(CheckedWorker worker, LayerCheck check) {
+        HeldShard layers = check.layers();
+        (check.kind == LayerCheck.Kind.MEMBER ? membersBudget : guestsBudget).bytes -=
+                has(worker, layers) ? 0 : bytes(layers);
     }
 
     private boolean has(CheckedWorker worker, HeldShard layers) {

@@ -194,14 +194,17 @@ public final class Liveness {
 
     /**
      * True if a worker gets no layers before it has passed a check. One that has layers has passed,
-     * and without a model there is no check.
+     * and without a model there is no check. A guest's worker that cannot be checked never passes.
      */
     public boolean isOnProbation(PoolState state, WorkerPresence worker) {
         String id = worker.workerId();
-        return state.auditsWorkers()
-                && !state.models().isEmpty()
-                && worker.traits().has(Capability.LAYER_CHECKS)
-                && state.placement().of(id).isEmpty()
+        if (!state.auditsWorkers() || state.models().isEmpty()) {
+            return false;
+        }
+        if (!worker.traits().has(Capability.LAYER_CHECKS)) {
+            return worker.isReporting() && standings(state).isStranger(id);
+        }
+        return state.placement().of(id).isEmpty()
                 && !checks.findings(id).cleared()
                 && standings(state).needsFirstCheck(id);
     }
@@ -213,7 +216,7 @@ public final class Liveness {
     public boolean isDoubtful(PoolState state, String workerId, ShardKey shard) {
         CheckBoard.Findings findings = checks.findings(workerId);
         return findings.doubted()
-                || (findings.cleared()
+                || (state.auditsWorkers()
                         && standings(state).isStranger(workerId)
                         && findings.checked().stream()
                                 .noneMatch(layers ->

@@ -17,9 +17,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class LayerCheckTest {
     private static final Span LAYER = new Span(3, 4);
 
-    /**
-     * Equal letters are equal results, and N is NaN. A lower-case letter is an unproven stranger's.
-     */
+    /** Equal letters are equal results, and N is NaN. A lower-case letter is a guest's. */
     @ParameterizedTest
     @CsvSource({
         "A, 2, A, PASSED, 1",
@@ -30,7 +28,11 @@ class LayerCheckTest {
         "A, 2, B, DISPUTED, 1",
         "A, 2, BC, DISPUTED, 2",
         "A, 2, NN, DISPUTED, 2",
-        "A, 2, bb, DISPUTED, 2",
+        "A, 2, bb, UNDECIDED, 2",
+        "A, 2, a, PASSED, 1",
+        "A, 2, Baaa, DISPUTED, 4",
+        "A, 2, Baab, FAULTY, 4",
+        "A, 2, bbbA, PASSED, 4",
         "A, 2, bbB, FAULTY, 3",
         "A, 5, BB, FAULTY, 2",
         "A, 5, BBBBAAAA, PASSED, 8",
@@ -75,10 +77,15 @@ class LayerCheckTest {
 
     private static LayerCheck check(int quorum) {
         return new LayerCheck(
-                "subject", new HeldShard("m@1", LAYER), new Span(2, 6), 1, quorum, true);
+                "subject",
+                new HeldShard("m@1", LAYER),
+                new Span(2, 6),
+                1,
+                quorum,
+                LayerCheck.Kind.ROUTINE);
     }
 
-    private static Fingerprints result(char letter) {
+    static Fingerprints result(char letter) {
         Random random = new Random(letter * 7919L);
         Fingerprints.Builder builder = new Fingerprints.Builder();
         for (int row = 0; row < Fingerprints.ROWS; row++) {
