@@ -49,6 +49,11 @@ public final class PoolWithGuests {
         apply(new Command.PublishModel(model, List.of("http://h/f"), 0, 1));
     }
 
+    /** Makes members' workers the default for requests. */
+    public void needConsent() {
+        apply(new Command.SetAccess(log.state().accounts().access().readyForGuests()));
+    }
+
     public void apply(Command command) {
         assertThat(log.propose(command)).isEmpty();
     }

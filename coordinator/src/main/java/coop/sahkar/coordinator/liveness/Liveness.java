@@ -59,12 +59,27 @@ public final class Liveness {
     }
 
     /**
-     * Returns the status of the workers that serve or are preparing a shard of the model, by id.
+     * Returns the status of the workers that serve or are preparing a shard of the model, by id. A
+     * guest is left out if it claims to serve a model that it is not assigned.
      */
     public SortedMap<String, WorkerPresence> holders(String modelId) {
-        Policy policy = pool.state().policy();
-        return leases.holders(
-                modelId, policy.leaseMillis(), policy.detachGraceMillis(), clockMillis.getAsLong());
+        PoolState state = pool.state();
+        Policy policy = state.policy();
+        SortedMap<String, WorkerPresence> holders =
+                leases.holders(
+                        modelId,
+                        policy.leaseMillis(),
+                        policy.detachGraceMillis(),
+                        clockMillis.getAsLong());
+        holders.values()
+                .removeIf(worker ->
+                        state.placement().of(worker.workerId()).stream()
+                                        .noneMatch(shard -> shard.modelId().equals(modelId))
+                                && worker.shards().stream()
+                                        .anyMatch(shard ->
+                                                shard.serving() && shard.modelId().equals(modelId))
+                                && standings(state).isStranger(worker.workerId()));
+        return holders;
     }
 
     /** Returns the status of these workers, by id. */
@@ -109,10 +124,11 @@ public final class Liveness {
                 && clockMillis() - absence.lastHeardMillis() < maxMillis;
     }
 
-    /** Returns the ids of the models of which a registered worker fell silent within this time. */
+    /** Returns the ids of the models of which a member's worker fell silent within this time. */
     public SortedSet<String> modelsInOutage(long maxMillis) {
         return absences(maxMillis).stream()
-                .filter(Absence::silent)
+                .filter(absence ->
+                        absence.silent() && !standings(pool.state()).isStranger(absence.workerId()))
                 .flatMap(absence -> absence.modelIds().stream())
                 .collect(Collectors.toCollection(TreeSet::new));
     }

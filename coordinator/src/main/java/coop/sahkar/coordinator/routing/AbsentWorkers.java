@@ -3,9 +3,7 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.coordinator.liveness.LeaseTable.Absence;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.state.PoolState;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 
 /**
@@ -38,17 +36,16 @@ final class AbsentWorkers {
     /**
      * True if the request should wait.
      *
-     * @param servedBy the accounts whose workers may serve it; empty for all
      * @param tokens its expected length
      */
-    synchronized boolean shouldWait(
-            PoolState state, String modelId, List<String> servedBy, int tokens) {
+    synchronized boolean shouldWait(AllowedWorkers allowed, int tokens) {
+        String modelId = allowed.model().id();
         long now = liveness.clockMillis();
         observations.values().removeIf(seen -> now - seen.atMillis() >= RETURN_MILLIS);
         for (Absence absence : liveness.absences(Liveness.MAX_OUTAGE_MILLIS)) {
             observations.put(absence.workerId(), new Observation(absence, now));
         }
-        AllowedWorkers allowed = new AllowedWorkers(state, servedBy);
+
         if (liveness.holders(modelId).values().stream()
                 .anyMatch(worker ->
                         isConnecting(worker, now) && allowed.contains(worker.workerId()))) {

@@ -13,6 +13,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Predicate;
 
 /**
  * Whether a model serves requests at once, after a load, or not at all.
@@ -35,6 +37,19 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
             SortedMap<String, WorkerPresence> holders,
             PlanOutcome plan,
             long unixMillis) {
+        return of(state, model, holders, _ -> true, plan, unixMillis);
+    }
+
+    /** Checks one model as if only the workers that {@code counts} accepts had shards of it. */
+    static Availability of(
+            PoolState state,
+            ModelRecord model,
+            SortedMap<String, WorkerPresence> all,
+            Predicate<String> counts,
+            PlanOutcome plan,
+            long unixMillis) {
+        SortedMap<String, WorkerPresence> holders = new TreeMap<>(all);
+        holders.keySet().removeIf(counts.negate());
         String name = model.manifest().name();
         String reason = plan.reason(model.id());
         Readiness readiness = Readiness.of(state, model, holders, reason);
@@ -56,7 +71,7 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
         if (readiness.ready()) {
             return new Availability(ModelState.MODEL_STATE_READY, 100, readiness);
         }
-        List<Optional<ShardStatus>> shards = assignedShards(state, model, holders);
+        List<Optional<ShardStatus>> shards = assignedShards(state, model, holders, counts);
         boolean stuck =
                 shards.stream()
                                 .flatMap(Optional::stream)
@@ -140,7 +155,10 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
 
     /** Returns the report of each assigned shard; empty for one that is not reported yet. */
     private static List<Optional<ShardStatus>> assignedShards(
-            PoolState state, ModelRecord model, SortedMap<String, WorkerPresence> holders) {
+            PoolState state,
+            ModelRecord model,
+            SortedMap<String, WorkerPresence> holders,
+            Predicate<String> counts) {
         List<Optional<ShardStatus>> shards = new ArrayList<>();
         state.placement()
                 .assignments()
@@ -148,7 +166,8 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                     WorkerPresence worker = holders.get(workerId);
                     List<ShardStatus> reported = worker == null ? List.of() : worker.shards();
                     assigned.stream()
-                            .filter(shard -> shard.modelId().equals(model.id()))
+                            .filter(shard ->
+                                    shard.modelId().equals(model.id()) && counts.test(workerId))
                             .map(shard -> new ShardKey(shard.modelId(), shard.span()))
                             .forEach(key ->
                                     shards.add(

@@ -74,11 +74,14 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         if (result instanceof RouteResult.NoRoute(Problem problem, var _)
                 && problem.kind() == Problem.Kind.MODEL_INCOMPLETE
                 && !model.phase().isIncomplete()) {
-            if (absent.shouldWait(
-                    pool.state(), model.id(), request.servedBy(), request.kv().expectedTokens())) {
+            AllowedWorkers allowed = allowed(model, request.servedBy());
+            if (absent.shouldWait(allowed, request.kv().expectedTokens())) {
                 return new RouteResult.NoRoute(problem, RouteOutlook.LOADING);
             }
-            Availability availability = availability(model);
+            if (allowed.isPlacedOnlyWithGuests()) {
+                return result;
+            }
+            Availability availability = availability(allowed);
             return switch (availability.state()) {
                 case MODEL_STATE_LOADING, MODEL_STATE_ON_DEMAND -> loading(availability);
                 case MODEL_STATE_READY -> selector.select(request); // It may have just become so.
@@ -99,11 +102,14 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
             return result;
         }
         Ticket current = query.current();
-        if (absent.shouldWait(
-                pool.state(), model.id(), current.servedBy(), current.kv().expectedTokens())) {
+        AllowedWorkers allowed = allowed(model, current.servedBy());
+        if (absent.shouldWait(allowed, current.kv().expectedTokens())) {
             return new RouteResult.NoRoute(noRoute.problem(), RouteOutlook.LOADING);
         }
-        Availability availability = availability(model);
+        if (allowed.isPlacedOnlyWithGuests()) {
+            return result;
+        }
+        Availability availability = availability(allowed);
         if (availability.isUnloaded()) {
             return loading(availability);
         }
@@ -113,6 +119,35 @@ public final class OnDemandRoutes implements RouteSelector, RouteRepairer {
         return reloading
                 ? new RouteResult.NoRoute(noRoute.problem(), RouteOutlook.RELOADING)
                 : result;
+    }
+
+    private AllowedWorkers allowed(ModelRecord model, List<String> servedBy) {
+        return AllowedWorkers.of(liveness, pool.state(), model, servedBy);
+    }
+
+    /** A list of accounts waits for the whole model's load, since no shard is placed for it. */
+    private Availability availability(AllowedWorkers allowed) {
+        ModelRecord model = allowed.model();
+        return allowed.namesAccounts()
+                ? availability(model)
+                : Availability.of(
+                        allowed.state(),
+                        model,
+                        liveness.holders(model.id()),
+                        allowed::contains,
+                        plan,
+                        unixMillis.getAsLong());
+    }
+
+    /**
+     * True if a model is ready for the requests that its placement is for. Guests who load faster
+     * do not make it so while members are loading.
+     */
+    public boolean isServed(ModelRecord model) {
+        AllowedWorkers byDefault = allowed(model, List.of());
+        return (byDefault.isPlacedOnlyWithGuests() ? availability(model) : availability(byDefault))
+                .readiness()
+                .ready();
     }
 
     public Availability availability(ModelRecord model) {

@@ -4,6 +4,7 @@ import static coop.sahkar.coordinator.routing.RouteRequirements.RETRY_MILLIS;
 
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
@@ -73,24 +74,36 @@ public final class PoolRouteRepairer implements RouteRepairer {
                             "The model %s is not published any more."
                                     .formatted(current.modelId())));
         }
-        request.lost().forEach(id -> losses.recordLoss(current, id, liveness.clockMillis()));
+        AllowedWorkers allowed = AllowedWorkers.of(liveness, state, model, current.servedBy());
+        request.lost()
+                .forEach(id ->
+                        losses.recordLoss(
+                                current,
+                                id,
+                                allowed.standings()::isStranger,
+                                liveness.clockMillis()));
         SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
         RouteRequirements needs =
-                new RouteRequirements(
-                        state,
-                        model,
-                        holders,
-                        current.required(),
-                        current.servedBy(),
-                        current.kv());
+                new RouteRequirements(allowed, holders, current.required(), current.kv());
         Repair repair = new Repair(request, needs);
         List<RouteStage> surviving = surviving(repair, request.lost());
         List<StageOffer> candidates = needs.candidates(ShardStatus.Phase.SERVING);
         List<StageOffer> all = needs.capable(candidates);
         List<StageOffer> offers = without(all, request.lost());
         List<StageOffer> staying = StageOffers.withoutLeaving(offers, holders);
+        List<StageOffer> proven =
+                staying.stream()
+                        .filter(o ->
+                                !liveness.isDoubtful(
+                                        state, o.workerId(), new ShardKey(model.id(), o.span())))
+                        .toList();
         Optional<List<StageOffer>> route =
-                route(repair, surviving, staying).or(() -> route(repair, surviving, offers));
+                route(repair, surviving, proven)
+                        .or(() ->
+                                proven.size() < staying.size()
+                                        ? route(repair, surviving, staying)
+                                        : Optional.empty())
+                        .or(() -> route(repair, surviving, offers));
         if (route.isPresent()) {
             return new RouteResult.Found(issuer.reissue(request, needs, route.get()));
         }
@@ -122,6 +135,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
         } else if (hasRouteViaSuspects(repair, all)) {
             return RouteOutlook.HEALING;
         }
+
         return recoveryOutlook(repair.needs().state(), request.current().modelId());
     }
 
@@ -245,8 +259,10 @@ public final class PoolRouteRepairer implements RouteRepairer {
         ModelRecord model = needs.model();
         String name = model.manifest().name();
         List<Span> missing = needs.missing(surviving, offers);
-        if (!missing.isEmpty() && !needs.servedBy().isEmpty()) {
-            return needs.notServedBy(missing);
+        Optional<Problem> restriction =
+                missing.isEmpty() ? Optional.empty() : needs.restriction(missing);
+        if (restriction.isPresent()) {
+            return restriction.get();
         }
         if (!missing.isEmpty()) {
             String shortfall = shortfalls.apply(model.id());
@@ -257,7 +273,10 @@ public final class PoolRouteRepairer implements RouteRepairer {
                             name,
                             shortfall.isEmpty()
                                     ? NotReadyReasons.explain(
-                                            needs.state(), model, needs.holders().values(), missing)
+                                            needs.state(),
+                                            model,
+                                            needs.allowed().among(needs.holders()).values(),
+                                            missing)
                                     : shortfall);
             return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
         }

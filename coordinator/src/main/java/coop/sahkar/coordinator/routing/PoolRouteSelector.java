@@ -101,29 +101,22 @@ public final class PoolRouteSelector implements RouteSelector {
                             "",
                             RETRY_MILLIS));
         }
+        AllowedWorkers allowed = AllowedWorkers.of(liveness, state, model, request.servedBy());
         if (liveness.scale().isLarge()
-                && request.servedBy().isEmpty()
-                && select(state, model, request, shortlist.of(state, model, request))
+                && !allowed.namesAccounts()
+                && select(allowed, request, shortlist.of(allowed, request))
                         instanceof RouteResult.Found route) {
             return route;
         }
-        return select(state, model, request, liveness.holders(model.id()));
+        return select(allowed, request, liveness.holders(model.id()));
     }
 
     private RouteResult select(
-            PoolState state,
-            ModelRecord model,
-            RouteQuery request,
-            SortedMap<String, WorkerPresence> holders) {
-        int limit = state.contextLength(model);
+            AllowedWorkers allowed, RouteQuery request, SortedMap<String, WorkerPresence> holders) {
+        ModelRecord model = allowed.model();
+        int limit = allowed.state().contextLength(model);
         RouteRequirements needs =
-                new RouteRequirements(
-                        state,
-                        model,
-                        holders,
-                        request.needs().keySet(),
-                        request.servedBy(),
-                        request.kv());
+                new RouteRequirements(allowed, holders, request.needs().keySet(), request.kv());
         List<StageOffer> candidates = candidates(needs, request, Phase.SERVING);
         List<StageOffer> offers = needs.capable(candidates);
         int positions =
@@ -284,11 +277,16 @@ public final class PoolRouteSelector implements RouteSelector {
             return tooLong(
                     model, positions, "the workers' caches hold at most %d now".formatted(max));
         }
-        if (!needs.servedBy().isEmpty()) {
-            return needs.notServedBy(needs.missing(List.of(), offers));
+        Optional<Problem> restriction = needs.restriction(needs.missing(List.of(), offers));
+        if (restriction.isPresent()) {
+            return restriction.get();
         }
         Readiness readiness =
-                Readiness.of(needs.state(), model, needs.holders(), shortfalls.apply(model.id()));
+                Readiness.of(
+                        needs.state(),
+                        model,
+                        needs.allowed().among(needs.holders()),
+                        shortfalls.apply(model.id()));
         MarkedText message =
                 readiness.ready()
                         ? MarkedText.format(

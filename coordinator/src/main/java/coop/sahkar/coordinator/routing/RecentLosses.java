@@ -5,6 +5,7 @@ import coop.sahkar.proto.Ticket;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Predicate;
 
 /**
  * Remembers which workers heads recently lost, and their neighbors in the route, so that new routes
@@ -75,17 +76,28 @@ public final class RecentLosses {
     private final Map<Pair, Loss> oldestFirst = new LinkedHashMap<>();
     private volatile boolean empty = true;
 
-    /** Records that a session lost a worker of its route. */
-    public void recordLoss(Ticket route, String workerId, long nowMillis) {
+    /**
+     * Records that a session lost a worker of its route. A guest on the route can fake or cause the
+     * loss, so only guests and their links are penalized then.
+     */
+    public void recordLoss(
+            Ticket route, String workerId, Predicate<String> isGuest, long nowMillis) {
         List<RouteStage> stages = route.stages();
+        boolean credible =
+                isGuest.test(workerId)
+                        || stages.stream().map(RouteStage::workerId).noneMatch(isGuest);
         for (int i = 0; i < stages.size(); i++) {
             if (stages.get(i).workerId().equals(workerId)) {
-                String previous = nodeKey(stages.get((i + stages.size() - 1) % stages.size()));
                 String lost = nodeKey(stages.get(i));
-                String next = nodeKey(stages.get((i + 1) % stages.size()));
-                put(Pair.of(lost, lost), nowMillis);
-                put(Pair.of(previous, lost), nowMillis);
-                put(Pair.of(lost, next), nowMillis);
+                if (credible) {
+                    put(Pair.of(lost, lost), nowMillis);
+                }
+                for (int offset : List.of(stages.size() - 1, 1)) {
+                    RouteStage neighbor = stages.get((i + offset) % stages.size());
+                    if (credible || isGuest.test(neighbor.workerId())) {
+                        put(Pair.of(nodeKey(neighbor), lost), nowMillis);
+                    }
+                }
                 return;
             }
         }

@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  *     prefixes among sessions with the same value
  * @param needs the capabilities that every worker must have, each with the request's parameters
  *     that need it
- * @param servedBy the names of the accounts whose workers may be used; empty for any
+ * @param servedBy whose workers may be used; see {@code WorkerStandings.allows}
  * @param kv how the session competes for KV cache
  */
 public record RouteQuery(

@@ -24,24 +24,30 @@ import java.util.stream.Stream;
  * What a session requires of its stages, for selection and repair alike. A worker that has not
  * reported yet can only be a stage that the session already has, and is trusted. Pure.
  *
+ * @param allowed the model, and the workers that may be used
  * @param holders the model's workers
  * @param required the capabilities that every worker of the route must have
- * @param servedBy the names of the accounts whose workers may be used; empty for any
  */
 record RouteRequirements(
-        PoolState state,
-        ModelRecord model,
+        AllowedWorkers allowed,
         SortedMap<String, WorkerPresence> holders,
         Set<Capability> required,
-        List<String> servedBy,
         KvTerms kv) {
     private static final int MAX_NAMED_WORKERS = 3;
     static final int RETRY_MILLIS = 1000;
 
+    PoolState state() {
+        return allowed.state();
+    }
+
+    ModelRecord model() {
+        return allowed.model();
+    }
+
     /** Returns the shards in this phase that {@code served_by} allows, capable or not. */
     List<StageOffer> candidates(ShardStatus.Phase phase) {
-        AllowedWorkers allowed = new AllowedWorkers(state, servedBy);
-        return StageOffers.of(state, model, holders, phase).stream()
+
+        return StageOffers.of(state(), model(), holders, phase).stream()
                 .filter(offer -> allowed.contains(offer.workerId()))
                 .toList();
     }
@@ -53,19 +59,18 @@ record RouteRequirements(
 
     /** True if a stage of the current route may stay. */
     boolean allows(String workerId, Span span) {
-        return new AllowedWorkers(state, servedBy).contains(workerId)
-                && problem(workerId, span).isEmpty();
+        return allowed.contains(workerId) && problem(workerId, span).isEmpty();
     }
 
     SortedSet<String> multiStageWorkers() {
-        return StageOffers.multiStageWorkers(state, holders);
+        return StageOffers.multiStageWorkers(state(), holders);
     }
 
     /** True if the offers form a route that has this many positions free. */
     boolean hasRoute(List<StageOffer> offers, int positions) {
         RouteCriteria terms =
                 RouteCriteria.capacityOnly(positions).withMultiStage(multiStageWorkers());
-        int blocks = model.manifest().blockCount();
+        int blocks = model().manifest().blockCount();
         return Router.route(blocks, offers, terms, LinkCosts.NONE).isPresent();
     }
 
@@ -74,7 +79,7 @@ record RouteRequirements(
         Stream<Span> spans =
                 Stream.concat(
                         kept.stream().map(RouteStage::span), offers.stream().map(StageOffer::span));
-        return Coverage.missing(model.manifest().blockCount(), spans.toList());
+        return Coverage.missing(model().manifest().blockCount(), spans.toList());
     }
 
     /**
@@ -142,7 +147,7 @@ record RouteRequirements(
                             : "do not support " + lacking.description();
             MarkedText message =
                     MarkedText.format(
-                            "The workers of %s %s now.%s", model.manifest().name(), lack, advice);
+                            "The workers of %s %s now.%s", model().manifest().name(), lack, advice);
             return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
         }
         String text = "No route supports this use of %s.%s Until then, leave that out.";
@@ -180,7 +185,7 @@ record RouteRequirements(
         ShardStatus.Projector projector =
                 worker.shards().stream()
                         .filter(shard ->
-                                shard.modelId().equals(model.id()) && shard.span().equals(span))
+                                shard.modelId().equals(model().id()) && shard.span().equals(span))
                         .map(ShardStatus::projector)
                         .findFirst()
                         .orElse(ShardStatus.Projector.NONE);
@@ -195,17 +200,35 @@ record RouteRequirements(
     }
 
     /**
-     * Explains that the workers of {@code served_by} form no route; {@code missing} is empty if
-     * their shards merely do not line up.
+     * Explains why {@code served_by} leaves no route; empty if it is not the cause.
+     *
+     * @param missing empty if the allowed shards merely do not line up
      */
-    Problem notServedBy(List<Span> missing) {
+    Optional<Problem> restriction(List<Span> missing) {
+        if (allowed.namesAccounts()) {
+            return Optional.of(notServedBy(missing));
+        }
+        return allowed.needsAnyone(holders) ? Optional.of(onlyWithGuests()) : Optional.empty();
+    }
+
+    private Problem onlyWithGuests() {
+        return new Problem(
+                Problem.Kind.MODEL_INCOMPLETE,
+                ("Only guests' machines complete %s now, and this request may use only members' machines (served_by @members). "
+                                + "served_by @anyone allows guests, who can then read the prompt and alter the response, including its tool calls. Otherwise choose another model, or ask members to lend more memory.")
+                        .formatted(model().manifest().name()),
+                "served_by",
+                RETRY_MILLIS);
+    }
+
+    private Problem notServedBy(List<Span> missing) {
         return new Problem(
                 Problem.Kind.MODEL_INCOMPLETE,
                 "The workers that served_by allows (%s) do not serve %s of %s now. Start more workers that joined with those accounts, or allow more accounts."
                         .formatted(
-                                String.join(", ", servedBy),
+                                String.join(", ", allowed.servedBy()),
                                 missing.isEmpty() ? "a complete route" : Coverage.describe(missing),
-                                model.manifest().name()),
+                                model().manifest().name()),
                 "served_by",
                 RETRY_MILLIS);
     }

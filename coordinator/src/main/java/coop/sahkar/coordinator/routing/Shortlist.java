@@ -17,8 +17,8 @@ import java.util.stream.Stream;
 
 /**
  * The workers among which a large pool first searches a route: the cheapest replicas of each span
- * as of the last scan, and those that the request prefers. Their load is always current.
- * Thread-safe.
+ * as of the last scan, and those that the request prefers. Their load is always current. Requests
+ * that allow no guests have their own. Thread-safe.
  */
 final class Shortlist {
     /** A replica with less than this share of its KV cache free comes last. */
@@ -32,15 +32,20 @@ final class Shortlist {
         this.cheapest = new ScanCache<>(liveness);
     }
 
-    SortedMap<String, WorkerPresence> of(PoolState state, ModelRecord model, RouteQuery request) {
+    /** Returns the workers for a list that names no accounts. */
+    SortedMap<String, WorkerPresence> of(AllowedWorkers allowed, RouteQuery request) {
+        String key =
+                allowed.model().id() + " " + allowed.standings().allowsGuests(allowed.servedBy());
         return liveness.of(
                 Stream.concat(
-                        cheapest.get(model.id(), () -> scan(state, model)).stream(),
+                        cheapest.get(key, () -> scan(allowed)).stream(),
                         request.prefer().stream().map(PreferredStage::workerId)));
     }
 
-    private List<String> scan(PoolState state, ModelRecord model) {
-        SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
+    private List<String> scan(AllowedWorkers allowed) {
+        PoolState state = allowed.state();
+        ModelRecord model = allowed.model();
+        SortedMap<String, WorkerPresence> holders = allowed.among(liveness.holders(model.id()));
         RouteCriteria terms = RouteCriteria.of(0, List.of(), 0, liveness.clockMillis());
         List<StageOffer> offers = StageOffers.of(state, model, holders, Phase.SERVING);
         Map<Span, List<StageNode>> bySpan =

@@ -54,7 +54,7 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
                 needs.state().placement().generation(),
                 needs.required(),
                 liveness.leases().tailKey(stages),
-                needs.servedBy(),
+                needs.allowed().servedBy(),
                 needs.kvTermsFor(route));
     }
 }

@@ -6,6 +6,7 @@ import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.AccountName;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -141,6 +142,14 @@ public final class WorkerStandings {
     /** Returns why a worker's owner is suspended. */
     public Optional<String> suspension(String workerId) {
         return account(workerId).map(Account::suspension).filter(reason -> !reason.isEmpty());
+    }
+
+    /**
+     * Returns the workers whose reports count for the pool: the members', or all if there are none.
+     */
+    public List<String> preferMembers(Collection<String> workerIds) {
+        List<String> ofMembers = workerIds.stream().filter(id -> !isStranger(id)).toList();
+        return ofMembers.isEmpty() ? List.copyOf(workerIds) : ofMembers;
     }
 
     private Stream<Exclusion> inherited(String workerId) {

@@ -105,7 +105,7 @@ class CacheAffinityTest {
     @Test
     void anAgentReturnsToAWorkerThatWasRecentlyLost() {
         report("spare", shard(BACK, Phase.SERVING, 4_000, 0, 0, 0));
-        losses.recordLoss(lastTurn, "tail", NOW);
+        losses.recordLoss(lastTurn, "tail", _ -> false, NOW);
 
         assertThat(nextTurn(AGENT)).isEqualTo("head tail");
         assertThat(nextTurn(SHORT)).isEqualTo("head spare");

@@ -66,7 +66,9 @@ class LargePoolTest {
     @Test
     void aRequestConsidersTheFastestReplicasAndItsOwn() {
         attach(WORKERS);
-        assertThat(new Shortlist(liveness).of(state, model, chat))
+        assertThat(
+                        new Shortlist(liveness)
+                                .of(AllowedWorkers.of(liveness, state, model, List.of()), chat))
                 .hasSize(2 * Router.MAX_REPLICAS_PER_SPAN);
         assertThat(route(chat)).containsExactly("w0", "w1");
 

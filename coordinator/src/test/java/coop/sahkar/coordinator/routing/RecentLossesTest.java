@@ -51,13 +51,13 @@ class RecentLossesTest {
 
     @Test
     void penalizesALostWorkerAndEspeciallyTheLinksToItsNeighbours() {
-        losses.recordLoss(route("a", "b", "c"), "b", 0);
+        losses.recordLoss(route("a", "b", "c"), "b", _ -> false, 0);
         assertThat(micros("a", "b", 1)).isEqualTo(LINK_PENALTY_MICROS + WORKER_PENALTY_MICROS);
         assertThat(micros("b", "a", 1)).isEqualTo(LINK_PENALTY_MICROS);
         assertThat(micros("b", "c", 1)).isEqualTo(LINK_PENALTY_MICROS);
         assertThat(micros("x", "b", 1)).isEqualTo(WORKER_PENALTY_MICROS);
         assertThat(micros("a", "c", 1)).isZero();
-        losses.recordLoss(route("a", "b", "c"), "nobody", 0);
+        losses.recordLoss(route("a", "b", "c"), "nobody", _ -> false, 0);
         assertThat(micros("x", "nobody", 1)).isZero();
     }
 
@@ -67,7 +67,7 @@ class RecentLossesTest {
             offer("a", 0, 2), offer("b", 2, 4), offer("c", 4, 6), offer("b2", 2, 4, 2_000)
         };
         assertThat(selectRoute(0, two)).isEqualTo("a b c");
-        losses.recordLoss(route("a", "b", "c"), "b", 0);
+        losses.recordLoss(route("a", "b", "c"), "b", _ -> false, 0);
         assertThat(selectRoute(1, two)).isEqualTo("a b2 c");
         assertThat(selectRoute(1, two[0], two[1], two[2])).isEqualTo("a b c");
         assertThat(selectRoute(INITIAL_TTL_MILLIS, two)).isEqualTo("a b c");
@@ -78,16 +78,16 @@ class RecentLossesTest {
         StageOffer[] two = {
             offer("a", 0, 2), offer("b", 2, 4), offer("c", 4, 6), offer("b2", 2, 4, 2_000)
         };
-        losses.recordLoss(route("a", "b2", "c"), "b2", 0);
-        losses.recordLoss(route("a", "b", "c"), "b", 20_000);
+        losses.recordLoss(route("a", "b2", "c"), "b2", _ -> false, 0);
+        losses.recordLoss(route("a", "b", "c"), "b", _ -> false, 20_000);
         assertThat(selectRoute(20_001, two)).isEqualTo("a b2 c");
-        losses.recordLoss(route("a", "b2", "c"), "b2", 40_000);
+        losses.recordLoss(route("a", "b2", "c"), "b2", _ -> false, 40_000);
         assertThat(selectRoute(40_001, two)).isEqualTo("a b c");
     }
 
     @Test
     void aWorkerRestartedAtAnotherEndpointIsNotAvoided() {
-        losses.recordLoss(route("a", "b", "c"), "b", 0);
+        losses.recordLoss(route("a", "b", "c"), "b", _ -> false, 0);
         StageOffer again = new StageOffer("b", "b:2", new Span(2, 4), 1_000, 64, 64, 0, 0);
         StageOffer slower = offer("b2", 2, 4, 2_000);
         assertThat(selectRoute(1, offer("a", 0, 2), again, slower, offer("c", 4, 6)))
@@ -104,31 +104,31 @@ class RecentLossesTest {
             offer("b2", 2, 4),
             offer("c", 4, 6)
         };
-        losses.recordLoss(route("a", "b", "c"), "b", 0);
-        losses.recordLoss(route("a", "b2", "c"), "b2", 1);
+        losses.recordLoss(route("a", "b", "c"), "b", _ -> false, 0);
+        losses.recordLoss(route("a", "b2", "c"), "b2", _ -> false, 1);
         assertThat(selectRoute(2, all)).startsWith("a2 ");
     }
 
     @Test
     void aRepeatedLossIsRememberedLonger() {
         Ticket route = route("a", "b");
-        losses.recordLoss(route, "b", 0);
-        losses.recordLoss(route, "b", 1_000);
+        losses.recordLoss(route, "b", _ -> false, 0);
+        losses.recordLoss(route, "b", _ -> false, 1_000);
         long end = 1_000 + INITIAL_TTL_MILLIS;
         assertThat(micros("a", "b", end - 1)).isPositive();
         assertThat(micros("a", "b", end)).isZero();
-        losses.recordLoss(route, "b", end);
+        losses.recordLoss(route, "b", _ -> false, end);
         assertThat(micros("a", "b", end + 2 * INITIAL_TTL_MILLIS - 1)).isPositive();
         assertThat(micros("a", "b", end + 2 * INITIAL_TTL_MILLIS)).isZero();
         long late = end + 4 * INITIAL_TTL_MILLIS;
-        losses.recordLoss(route, "b", late);
+        losses.recordLoss(route, "b", _ -> false, late);
         assertThat(micros("a", "b", late + INITIAL_TTL_MILLIS)).isZero();
     }
 
     @Test
     void theOldestAreForgottenFirst() {
         for (int i = 0; i < RecentLosses.MAX_ENTRIES; i++) {
-            losses.recordLoss(route("a" + i, "b" + i), "b" + i, 0);
+            losses.recordLoss(route("a" + i, "b" + i), "b" + i, _ -> false, 0);
         }
         assertThat(micros("a0", "b0", 1)).isZero();
         int last = RecentLosses.MAX_ENTRIES - 1;

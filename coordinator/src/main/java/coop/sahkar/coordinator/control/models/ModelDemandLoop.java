@@ -63,9 +63,7 @@ public final class ModelDemandLoop implements AutoCloseable {
                     var _ = log.propose(command);
                 });
         for (ModelRecord model : log.state().models().values()) {
-            if (model.phase().isIncomplete()
-                    && log.isLeader()
-                    && routes.availability(model).readiness().ready()) {
+            if (model.phase().isIncomplete() && log.isLeader() && routes.isServed(model)) {
                 for (Command change : Inheritance.draftChanges(log.state(), model)) {
                     log.propose(change).ifPresent(refusal -> LOG.warn("{}", refusal.message()));
                 }

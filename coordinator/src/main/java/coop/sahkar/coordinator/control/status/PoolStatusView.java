@@ -22,6 +22,7 @@ import coop.sahkar.coordinator.placement.Target;
 import coop.sahkar.coordinator.placement.Target.ShortContext;
 import coop.sahkar.coordinator.relay.RelayBudget;
 import coop.sahkar.coordinator.relay.RelayManager;
+import coop.sahkar.coordinator.routing.AllowedWorkers;
 import coop.sahkar.coordinator.routing.Availability;
 import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
@@ -62,6 +63,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
@@ -332,14 +334,19 @@ public final class PoolStatusView {
                 .toList();
     }
 
-    /** Returns the capabilities that all workers with layers of a model have. */
+    /**
+     * Returns the capabilities that all members' workers with layers of a model have, or else all
+     * guests'.
+     */
     public Set<Capability> commonCapabilities(ModelRecord model) {
         return commonCapabilities.get(
                 model.id(),
                 () -> {
                     Set<Capability> common = EnumSet.allOf(Capability.class);
-                    liveness.holders(model.id())
-                            .values()
+                    SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
+                    liveness.standings(log.state()).preferMembers(holders.keySet()).stream()
+                            .map(holders::get)
+                            .filter(Objects::nonNull)
                             .forEach(worker -> common.retainAll(worker.traits().capabilities()));
                     return common;
                 });
@@ -369,7 +376,7 @@ public final class PoolStatusView {
     private int contextLength(PoolState state, ModelRecord model) {
         int planned = sessionCapacity.maxTokens(state, model, target.get().shortContexts());
         return loadTests
-                .of(state, model.id())
+                .of(state, liveness.standings(state), model.id())
                 .filter(test -> test.getWithheldCells() > 0)
                 .map(test -> Math.min(planned, test.getKvCells()))
                 .orElse(planned);
@@ -399,7 +406,12 @@ public final class PoolStatusView {
 
     private ModelDefaultsStatus defaults(
             PoolState state, SortedMap<String, WorkerPresence> presence, ModelRecord model) {
-        return DefaultsView.of(model, facts(model).card(), state.placement(), presence.values());
+        List<WorkerPresence> workers =
+                liveness.standings(state).preferMembers(presence.keySet()).stream()
+                        .map(presence::get)
+                        .filter(Objects::nonNull)
+                        .toList();
+        return DefaultsView.of(model, facts(model).card(), state.placement(), workers);
     }
 
     private boolean isFailing(ModelRecord model, Availability availability) {
@@ -483,7 +495,8 @@ public final class PoolStatusView {
                                                 : "its account's %s is excluded"
                                                         .formatted(exclusion.workerId()))
                                 .setQuarantined(exclusion.isQuarantine()));
-        status.setChecks(CheckAdapter.toWire(liveness.checks().findings(id)))
+        status.setGuest(standings.isStranger(id))
+                .setChecks(CheckAdapter.toWire(liveness.checks().findings(id)))
                 .setOnProbation(
                         status.getExcluded().isEmpty()
                                 && live != null
@@ -497,7 +510,7 @@ public final class PoolStatusView {
         Readiness readiness = availability.readiness();
         ModelCoverage.Builder coverage = ModelCoverage.newBuilder();
         copies.apply(model.id()).ifPresent(coverage::setCopy);
-        loadTests.of(state, model.id()).ifPresent(coverage::setLoadTest);
+        loadTests.of(state, liveness.standings(state), model.id()).ifPresent(coverage::setLoadTest);
         Move move = moves.get().get(model.id());
         if (move != null) {
             long left = Math.max(1, move.deadlineMillis() - unixMillis.getAsLong());
@@ -556,6 +569,9 @@ public final class PoolStatusView {
                 .setDraftModel(model.draftModelId())
                 .setState(state(model, availability))
                 .setLoadPercent(availability.loadPercent())
+                .setNeedsAnyone(
+                        AllowedWorkers.of(liveness, state, model, List.of())
+                                .needsAnyone(liveness.holders(model.id())))
                 .setPinned(model.pinned())
                 .setNameIsTaken(!model.phase().hasName())
                 .setLicence(facts(model).card().licence())

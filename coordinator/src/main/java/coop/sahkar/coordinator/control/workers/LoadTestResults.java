@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control.workers;
 
 import coop.sahkar.coordinator.control.assignment.WorkerAdapter;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerReport;
@@ -39,19 +40,24 @@ public final class LoadTestResults {
 
     /**
      * Returns the passed test with the largest KV cache among a model's assigned workers, or else a
-     * failure if all of them have failed.
+     * failure if all of them have failed. Guests' results count only if no member's worker is
+     * assigned.
      */
-    public Optional<LoadTestResult> of(PoolState state, String modelId) {
+    public Optional<LoadTestResult> of(PoolState state, WorkerStandings standings, String modelId) {
         if (byWorker.values().stream().noneMatch(results -> results.containsKey(modelId))) {
             return Optional.empty();
         }
-        List<LoadTestResult> results =
+        List<String> assigned =
                 state.placement().assignments().entrySet().stream()
                         .filter(worker ->
                                 worker.getValue().stream()
                                         .anyMatch(shard -> shard.modelId().equals(modelId)))
-                        .map(worker ->
-                                byWorker.getOrDefault(worker.getKey(), Map.of())
+                        .map(Map.Entry::getKey)
+                        .toList();
+        List<LoadTestResult> results =
+                standings.preferMembers(assigned).stream()
+                        .map(id ->
+                                byWorker.getOrDefault(id, Map.of())
                                         .getOrDefault(modelId, LoadTestResult.getDefaultInstance()))
                         .toList();
         if (results.stream().noneMatch(result -> result.getFailure().isEmpty())) {

@@ -98,6 +98,7 @@ public final class PoolPages {
         json.put("quantization", model.getQuantization());
         json.put("context_length", model.getContextLength());
         json.put("ready", model.getReady());
+        json.put("needs_anyone", model.getNeedsAnyone());
         json.put("state", ModelStates.label(model));
         json.put("load_percent", model.getLoadPercent());
         json.put("pinned", model.getPinned());
