@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.simulate;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.testing.SystemStage;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -12,11 +13,19 @@ class FaultyDonorSimulationTest {
     @ParameterizedTest
     @CsvSource({"1, 3", "2, 1", "3, 3", "4, 3", "5, 0"})
     void aTenthOfBadDonorsSpoilsFewAnswersAndNoHonestOneIsBlamed(long seed, int leastQuarantined) {
-        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(seed, 30, 3, _ -> {});
+        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(seed, 30, 0, 3, _ -> {});
         assertThat(report.meetsTargets()).as(report.text()).isTrue();
         assertThat(report.answered()).as(report.text()).isGreaterThan(1_000);
         assertThat(report.faultyQuarantined())
                 .as(report.text())
                 .isGreaterThanOrEqualTo(leastQuarantined);
+    }
+
+    @Test
+    void aHundredColludingAccountsHarmNoHonestDonorAndNoMembersRequest() {
+        FaultyDonorSimulation.Report report = FaultyDonorSimulation.run(6, 30, 100, 1, _ -> {});
+
+        assertThat(report.meetsTargets()).as(report.text()).isTrue();
+        assertThat(report.faultyQuarantined()).as(report.text()).isPositive();
     }
 }

@@ -157,6 +157,7 @@ class SimulationTest {
                         .toList();
 
         assertThat(runs).anyMatch(run -> run.repaired() > 0 && run.frames() > 0);
+        assertThat(runs).anyMatch(run -> run.membersOnly() > 0 && run.atGuests() > 0);
     }
 
     @Test

@@ -102,7 +102,7 @@ final class SimulateCommand extends Subcommand {
     @Option(
             names = "--restricted",
             description =
-                    "Give workers owners, and restrict half of the chats to some of them with served_by.")
+                    "Give workers to members and guests, and restrict most chats to some of them with served_by.")
     private boolean restricted;
 
     @Option(
@@ -114,8 +114,15 @@ final class SimulateCommand extends Subcommand {
     @Option(
             names = "--faulty-donors",
             description =
-                    "Instead of faults, simulate strangers under load, a tenth of whom compute wrongly, overstate their speed or give false testimony. Takes --workers (default: 30) and --hours (default: 6).")
+                    "Instead of faults, simulate five members and many guests under load; a tenth of the guests compute wrongly, overstate their speed or give false testimony. Takes --workers (default: 30) and --hours (default: 6).")
     private boolean faultyDonors;
+
+    @Option(
+            names = "--colluders",
+            paramLabel = "N",
+            description =
+                    "With --faulty-donors: add N guests who vouch for each other and accuse the others. Default: 0.")
+    private int colluders;
 
     @Option(names = "--trace", description = "Print the full event trace.")
     private boolean trace;
@@ -132,6 +139,11 @@ final class SimulateCommand extends Subcommand {
         if (last < first) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--seeds must go from the smaller to the larger number.");
+        }
+        if (colluders != 0 && (!faultyDonors || colluders < 0 || colluders > MAX_DONORS)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--colluders needs --faulty-donors, and takes 0 to " + MAX_DONORS + ".");
         }
         int failed = 0;
         for (long seed = first; seed <= last; seed++) {
@@ -168,7 +180,7 @@ final class SimulateCommand extends Subcommand {
         int donors = donors("--faulty-donors");
         var report =
                 FaultyDonorSimulation.run(
-                        seed, donors, simulatedHours(DEFAULT_DONOR_HOURS), traceSink);
+                        seed, donors, colluders, simulatedHours(DEFAULT_DONOR_HOURS), traceSink);
         out().println(report.text());
         out().flush();
         return report.meetsTargets();

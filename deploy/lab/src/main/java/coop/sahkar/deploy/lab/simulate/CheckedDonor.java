@@ -28,8 +28,8 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * A stranger's worker in a {@link FaultyDonorSimulation}: it downloads, serves, tests itself and
- * does check tasks.
+ * A worker in a {@link FaultyDonorSimulation}: it downloads, serves, tests itself and does check
+ * tasks.
  */
 final class CheckedDonor {
     /** A row of a batch costs this share of a generated token. */
@@ -60,11 +60,13 @@ final class CheckedDonor {
          * It claims ten times its speed, so that it attracts requests, and breaks at a random time.
          */
         OVERSTATES,
+        /** It serves correctly, and gives the faulty workers' answer whenever it is a witness. */
+        FALSE_WITNESS,
         /**
-         * It serves correctly, and gives the same false answer as its like whenever it is a
+         * It passes its probation, claims ten times its speed, serves wrongly, and is a false
          * witness.
          */
-        FALSE_WITNESS
+        COLLUDER
     }
 
     private static final class Shard {
@@ -236,12 +238,10 @@ final class CheckedDonor {
             checkFiles.add(task.layers());
         }
         boolean testifies = !task.input().isEmpty();
-        long deviation = 0;
-        if (kind == Kind.FALSE_WITNESS && testifies) {
-            deviation = 1;
-        } else if (servesWrongly() && (shard != null || kind != Kind.BROKEN_SHARDS)) {
-            deviation = 2; // all have the same defect, and so vouch for each other
-        }
+        boolean lies = testifies && (kind == Kind.FALSE_WITNESS || kind == Kind.COLLUDER);
+        boolean soundCpu = kind == Kind.BROKEN_SHARDS || kind == Kind.COLLUDER;
+        // All have the same defect, and so vouch for each other.
+        long deviation = lies || (servesWrongly() && (shard != null || !soundCpu)) ? 1 : 0;
         liveness.checks()
                 .onResult(
                         id,

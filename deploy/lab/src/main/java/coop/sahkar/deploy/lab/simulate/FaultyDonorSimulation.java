@@ -21,15 +21,13 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.deploy.lab.simulate.CheckedDonor.Kind;
-import coop.sahkar.governance.AccessPolicy;
-import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Policy;
-import coop.sahkar.governance.Role;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.RouteStage;
@@ -49,19 +47,21 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Simulates strangers who serve a 70B model under load, a tenth of them faulty or dishonest. It
- * runs the production code for the replicated state, placement, routing and checks; the leader
- * changes halfway. Workers and their results are models.
+ * Simulates five members and many guests who serve a 70B model under load. A tenth of the guests
+ * are faulty or dishonest, and colluding accounts may join them. It runs the production code for
+ * the replicated state, placement, routing and checks; the leader changes halfway. Workers and
+ * their results are models.
  */
 public final class FaultyDonorSimulation {
     private static final long STEP_MILLIS = 5_000;
     private static final long HOUR = 3_600_000;
     private static final long GB = 1_000_000_000;
+    private static final int MEMBERS = 5;
     private static final int DONORS_PER_FAULT = 10;
 
     private static final long REQUEST_MILLIS = 60_000;
 
-    /** A third as many requests run at once as there are donors. */
+    /** A third as many requests run at once as there are donors, without the colluders. */
     private static final double REQUESTS_PER_DONOR_STEP = STEP_MILLIS / 3.0 / REQUEST_MILLIS;
 
     private static final int PROMPT_TOKENS = 1_000;
@@ -84,11 +84,15 @@ public final class FaultyDonorSimulation {
     private int answered;
     private int wrong;
     private int unanswered;
+    private int membersAnswered;
+    private int membersFailed;
 
     /**
      * The outcome of a run.
      *
      * @param unanswered the requests without a route, after the first answer
+     * @param membersFailed the members' requests that had no route after the first answer, or met a
+     *     guest
      * @param checkShare the compute of self-tests and checks, relative to that of requests
      */
     public record Report(
@@ -96,24 +100,33 @@ public final class FaultyDonorSimulation {
             int answered,
             int wrong,
             int unanswered,
+            int membersAnswered,
+            int membersFailed,
+            boolean colluders,
             long faultyQuarantined,
             long honestQuarantined,
             double checkShare,
             long checkBytesPerDonor) {
+        /** A majority of colluders may spoil responses that allow any worker. */
         public boolean meetsTargets() {
-            return wrong < MAX_WRONG_SHARE * answered
-                    && honestQuarantined == 0
-                    && checkShare < MAX_CHECK_SHARE;
+            return honestQuarantined == 0
+                    && membersAnswered > 0
+                    && membersFailed == 0
+                    && (colluders
+                            || (wrong < MAX_WRONG_SHARE * answered
+                                    && checkShare < MAX_CHECK_SHARE));
         }
 
         public String text() {
             return String.format(
                     Locale.ROOT,
-                    "%s: %d answers, %.2f %% wrong, %d unanswered; quarantined: %d faulty, %d honest; checks: %.1f %% of compute, %s downloaded per donor%s",
+                    "%s: %d answers, %.2f %% wrong, %d unanswered; members' requests: %d answered, %d failed; quarantined: %d faulty, %d honest; checks: %.1f %% of compute, %s downloaded per donor%s",
                     scenario,
                     answered,
                     100.0 * wrong / Math.max(1, answered),
                     unanswered,
+                    membersAnswered,
+                    membersFailed,
                     faultyQuarantined,
                     honestQuarantined,
                     100 * checkShare,
@@ -141,21 +154,29 @@ public final class FaultyDonorSimulation {
      * Runs one seed. Seeds 1 to 5 take one kind of bad donor each, and seed 6 all kinds in turn;
      * then that repeats.
      *
+     * @param donors the guests, without the colluders
+     * @param colluders further guests, who are false witnesses; half of them also serve wrongly
      * @param trace receives a line for each quarantine and return
      */
-    public static Report run(long seed, int donors, double hours, Consumer<String> trace) {
-        List<Kind> all = Stream.of(Kind.values()).filter(kind -> kind != Kind.HONEST).toList();
+    public static Report run(
+            long seed, int donors, int colluders, double hours, Consumer<String> trace) {
+        List<Kind> all =
+                Stream.of(Kind.values())
+                        .filter(kind -> kind != Kind.HONEST && kind != Kind.COLLUDER)
+                        .toList();
         int number = Math.floorMod(seed - 1, all.size() + 1);
         List<Kind> kinds = number < all.size() ? List.of(all.get(number)) : all;
         FaultyDonorSimulation simulation = new FaultyDonorSimulation(seed, trace);
         long endMillis = (long) (hours * HOUR);
-        simulation.populate(donors, kinds, endMillis);
-        simulation.run(endMillis);
+        simulation.populate(donors, colluders, kinds, endMillis);
+        simulation.run(donors, endMillis);
         return simulation.report(
-                "seed %d, %d donors, %s"
+                colluders > 0,
+                "seed %d, %d donors%s, %s"
                         .formatted(
                                 seed,
                                 donors,
+                                colluders > 0 ? " and " + colluders + " colluders" : "",
                                 kinds.size() > 1
                                         ? "all kinds"
                                         : kinds.getFirst()
@@ -164,12 +185,13 @@ public final class FaultyDonorSimulation {
                                                 .replace('_', ' ')));
     }
 
-    private void populate(int count, List<Kind> kinds, long endMillis) {
+    private void populate(int count, int colluders, List<Kind> kinds, long endMillis) {
         apply(
                 new Command.AnnounceCoordinator(
                         new CoordinatorRecord("c1", "c1:1", FeatureLevel.SUPPORTED, "k1")));
         apply(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
         apply(new Command.SetPolicy(Policy.DEFAULT));
+        apply(new Command.SetAccess(state.accounts().access().readyForGuests()));
         apply(new Command.PublishModel(manifest, List.of("https://hub.example/model"), 0, now));
         ModelRecord model = Objects.requireNonNull(state.models().get(manifest.id()));
         List<Kind> drawn =
@@ -180,14 +202,18 @@ public final class FaultyDonorSimulation {
                                                 ? kinds.get(i % kinds.size())
                                                 : Kind.HONEST)
                                 .toList());
+        IntStream.range(0, colluders)
+                .forEach(i -> drawn.add(i % 2 == 0 ? Kind.COLLUDER : Kind.FALSE_WITNESS));
         Collections.shuffle(drawn, random.generator());
+        drawn.addAll(0, Collections.nCopies(MEMBERS, Kind.HONEST));
         for (Kind kind : drawn) {
-            String id = "donor-%03d".formatted(donors.size());
+            boolean guest = donors.size() >= MEMBERS;
+            String id = "%s-%03d".formatted(guest ? "donor" : "member", donors.size());
             long speed =
-                    random.pick(List.of(300, 450, 700)) * GB * (kind == Kind.OVERSTATES ? 10 : 1);
-            apply(
-                    new Command.PutAccount(
-                            new Account("id-" + id, id, Role.GUEST, AccessPolicy.MEMBER, 0)));
+                    random.pick(List.of(300, 450, 700))
+                            * GB
+                            * (kind == Kind.OVERSTATES || kind == Kind.COLLUDER ? 10 : 1);
+            VirtualOwners.account(id, guest).forEach(this::apply);
             apply(VirtualOwners.enrolment(id, id));
             apply(
                     new Command.RegisterWorker(
@@ -235,7 +261,7 @@ public final class FaultyDonorSimulation {
         }
     }
 
-    private void run(long endMillis) {
+    private void run(int guests, long endMillis) {
         for (long termEnd : List.of(endMillis / 2, endMillis)) {
             LayerAuditor auditor =
                     new LayerAuditor(liveness, new AuditCounts(), random.generator().split());
@@ -258,35 +284,57 @@ public final class FaultyDonorSimulation {
                 controller
                         .decide(snapshot, liveness.barred(state, presence.values()))
                         .forEach(this::apply);
-                for (double due = REQUESTS_PER_DONOR_STEP * donors.size() - random.nextDouble();
-                        due > 0;
-                        due--) {
-                    request();
-                }
+                repeat(MEMBERS, this::membersRequest);
+                repeat(guests, this::request);
             }
         }
     }
 
+    private void repeat(int callers, Runnable request) {
+        for (double due = REQUESTS_PER_DONOR_STEP * callers - random.nextDouble(); due > 0; due--) {
+            request.run();
+        }
+    }
+
+    private void membersRequest() {
+        List<CheckedDonor> route = serve(List.of());
+        if (!route.isEmpty() && route.stream().allMatch(donor -> donor.id.startsWith("member"))) {
+            membersAnswered++;
+        } else if (!route.isEmpty() || membersAnswered > 0) {
+            membersFailed++;
+        }
+    }
+
     private void request() {
-        if (!(routes.select(RouteQuery.newSession(manifest.id(), PROMPT_TOKENS + OUTPUT_TOKENS))
-                instanceof RouteResult.Found(var route))) {
+        List<CheckedDonor> route = serve(List.of(WorkerStandings.ANYONE));
+        if (route.isEmpty()) {
             unanswered += answered > 0 ? 1 : 0;
             return;
         }
-        boolean spoiled = false;
-        for (RouteStage stage : route.ticket().ticket().stages()) {
-            CheckedDonor donor = Objects.requireNonNull(donors.get(stage.workerId()));
-            donor.serve(stage.span(), PROMPT_TOKENS + OUTPUT_TOKENS, now + REQUEST_MILLIS);
-            spoiled |= donor.servesWrongly();
-        }
-        routes.release(route.ticket().ticket()); // the next reports count it
         answered++;
-        wrong += spoiled ? 1 : 0;
+        wrong += route.stream().anyMatch(CheckedDonor::servesWrongly) ? 1 : 0;
     }
 
-    private Report report(String scenario) {
+    /** Serves a request, and returns its workers; none if it has no route. */
+    private List<CheckedDonor> serve(List<String> servedBy) {
+        List<CheckedDonor> workers = new ArrayList<>();
+        RouteQuery query =
+                RouteQuery.newSession(manifest.id(), PROMPT_TOKENS + OUTPUT_TOKENS)
+                        .withServedBy(servedBy);
+        if (routes.select(query) instanceof RouteResult.Found(var route)) {
+            for (RouteStage stage : route.ticket().ticket().stages()) {
+                CheckedDonor donor = Objects.requireNonNull(donors.get(stage.workerId()));
+                donor.serve(stage.span(), PROMPT_TOKENS + OUTPUT_TOKENS, now + REQUEST_MILLIS);
+                workers.add(donor);
+            }
+            routes.release(route.ticket().ticket()); // the next reports count it
+        }
+        return workers;
+    }
+
+    private Report report(boolean colluders, String scenario) {
         double requestWork =
-                answered
+                (answered + membersAnswered)
                         * (CheckedDonor.BATCHED_ROW_COST * PROMPT_TOKENS + OUTPUT_TOKENS)
                         * manifest.blockCount();
         long honest =
@@ -298,6 +346,9 @@ public final class FaultyDonorSimulation {
                 answered,
                 wrong,
                 unanswered,
+                membersAnswered,
+                membersFailed,
+                colluders,
                 quarantined.size() - honest,
                 honest,
                 donors.values().stream().mapToDouble(donor -> donor.checkWork).sum()

@@ -124,8 +124,14 @@ public record SimulationReport(
         }
     }
 
-    /** Counts restricted generations, and the frames whose receiver was checked. */
-    public record Restricted(int started, int finished, int repaired, long frames) {
+    /**
+     * Counts restricted generations, and the frames whose receiver was checked.
+     *
+     * @param membersOnly the started ones that allow all members' workers, and no other
+     * @param atGuests the unrestricted sessions that reached a guest's worker
+     */
+    public record Restricted(
+            int started, int finished, int repaired, long frames, int membersOnly, int atGuests) {
         private void addTo(Table table) {
             if (started > 0) {
                 table.row(
@@ -133,6 +139,11 @@ public record SimulationReport(
                         format(
                                 "%d started, %d finished (%d after a repair), %d frames checked",
                                 started, finished, repaired, frames));
+                table.row(
+                        "guests",
+                        format(
+                                "%d generations for members' workers only; %d @anyone sessions reached a guest's worker",
+                                membersOnly, atGuests));
             }
         }
     }

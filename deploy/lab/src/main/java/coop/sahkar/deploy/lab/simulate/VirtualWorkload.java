@@ -78,7 +78,10 @@ final class VirtualWorkload {
                         modelId, blocks, prefix, promptTokens, maxTokens, mustSucceed, random);
         RouteQuery routeRequest =
                 RouteQuery.newSession(modelId, request.positions())
-                        .withServedBy(mustSucceed ? List.of() : world.owners().pickList());
+                        .withServedBy(
+                                mustSucceed
+                                        ? world.owners().unrestricted()
+                                        : world.owners().pickList());
         submit(
                 request,
                 world.anyCoordinator(random),

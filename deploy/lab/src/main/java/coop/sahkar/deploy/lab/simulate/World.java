@@ -339,13 +339,18 @@ final class World {
         }
         scheduler.after(
                 afterMillis,
-                () -> {
-                    byId.put(worker.id, worker);
-                    workers.add(worker);
-                    owners.onJoined(worker.id);
-                    trace.log(worker.id, "joins with " + ByteSizes.format(hardware.memoryBytes()));
-                    worker.start();
-                });
+                () ->
+                        owners.enrol(
+                                worker.id,
+                                () -> {
+                                    byId.put(worker.id, worker);
+                                    workers.add(worker);
+                                    trace.log(
+                                            worker.id,
+                                            "joins with "
+                                                    + ByteSizes.format(hardware.memoryBytes()));
+                                    worker.start();
+                                }));
     }
 
     void remove(VirtualWorker worker) {
