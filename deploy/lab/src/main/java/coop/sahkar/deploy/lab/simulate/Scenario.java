@@ -1,6 +1,9 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.vote.VotingRules;
 import coop.sahkar.worker.boundarylog.LogStorage;
 import coop.sahkar.worker.stage.EngineLimits;
 import java.util.List;
@@ -197,7 +200,10 @@ public record Scenario(
                 size);
     }
 
-    /** Returns a copy in which some requests have a {@code served_by} list. */
+    /**
+     * Returns a copy in which some requests have a {@code served_by} list. Checks are off, since
+     * none is simulated and requests would avoid unchecked guests.
+     */
     public Scenario withServedBy() {
         return new Scenario(
                 seed,
@@ -214,7 +220,9 @@ public record Scenario(
                 logPages,
                 planIntervalMillis,
                 publishersExit,
-                policy,
+                new PolicySettings(policy, AccessPolicy.PUBLIC, VotingRules.DEFAULT)
+                        .with("pool.audit_interval_millis", "0")
+                        .policy(),
                 true,
                 realSize);
     }
