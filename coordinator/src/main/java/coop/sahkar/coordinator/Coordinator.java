@@ -62,6 +62,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageService;
@@ -834,6 +835,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     public long sunsetAtMillis(String model) {
         List<ModelRecord> found = log.state().modelsNamed(model);
         return found.size() == 1 ? found.getFirst().withdrawnAtMillis() : 0;
+    }
+
+    @Override
+    public WorkerStandings standings() {
+        return liveness.standings(log.state());
     }
 
     @Override

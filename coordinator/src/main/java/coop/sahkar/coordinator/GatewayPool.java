@@ -14,8 +14,10 @@ import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.model.capacity.Candidate;
 import coop.sahkar.proto.Capability;
@@ -61,6 +63,16 @@ public interface GatewayPool {
 
     /** Authenticates callers and tracks their rate limits. */
     AccessControl accessControl();
+
+    /** Who may use the pool, and the limits that apply. */
+    default AccessPolicy access() {
+        return accessControl().accounts().localState().accounts().access();
+    }
+
+    /** Tells guests' workers from members'. */
+    default WorkerStandings standings() {
+        return new WorkerStandings(accessControl().accounts().localState());
+    }
 
     /** Selects replacement routes for running generations. */
     RouteRepairer repairs();

@@ -23,7 +23,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 /** A fake worker that immediately reports its assigned shards as serving. */
 public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     final String id;
-    final List<CoordinatorMessage> received = new CopyOnWriteArrayList<>();
+    public final List<CoordinatorMessage> received = new CopyOnWriteArrayList<>();
     private final StreamObserver<WorkerMessage> out;
     private long sequence;
     volatile boolean ended;
@@ -92,7 +92,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
         out.onError(new IllegalStateException("the worker was killed"));
     }
 
-    Assignment assignment() {
+    public Assignment assignment() {
         return received.stream()
                 .filter(CoordinatorMessage::hasAssignment)
                 .map(CoordinatorMessage::getAssignment)
@@ -100,7 +100,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     }
 
     /** The ids of the peers in the latest latency measurement request. */
-    List<String> peersToMeasure() {
+    public List<String> peersToMeasure() {
         return received.stream()
                 .filter(CoordinatorMessage::hasMeasure)
                 .map(m ->

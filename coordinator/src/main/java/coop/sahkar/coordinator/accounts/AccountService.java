@@ -168,7 +168,7 @@ public final class AccountService extends AdminServiceBase {
         List<String> inherited =
                 isOwn ? caller.key().map(ApiKey::servedBy).orElse(List.of()) : List.of();
         List<String> owners =
-                servedBy.map(names -> ServedBy.narrow(log.latest(), inherited, names))
+                servedBy.map(names -> ServedBy.forKey(log.latest(), caller, inherited, names))
                         .orElse(inherited);
         if (caller.role() == Role.GUEST) {
             guestKeys.acquire(caller.account());

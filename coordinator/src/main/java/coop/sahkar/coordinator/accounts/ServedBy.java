@@ -35,11 +35,32 @@ public final class ServedBy {
      * @throws RefusedException if the list is invalid or no account is left
      */
     public static Caller narrow(PoolState state, Caller caller, List<String> requested) {
-        return caller.withServedBy(narrow(state, caller.forTools().servedBy(), requested));
+        return caller.withServedBy(narrow(state, caller, caller.forTools().servedBy(), requested));
+    }
+
+    /**
+     * Returns a new key's list. A guest's names no other account: an error would reveal which
+     * exist, and an unchecked entry would reserve its name.
+     */
+    static List<String> forKey(
+            PoolState state, Caller caller, List<String> allowed, List<String> requested) {
+        List<String> names = narrow(state, caller, allowed, requested);
+        if (!caller.isVouched()
+                && !names.stream()
+                        .allMatch(name ->
+                                allowed.contains(name)
+                                        || List.of(MEMBERS, ANYONE, caller.name())
+                                                .contains(name))) {
+            throw invalid(
+                    "served_by of a guest's key takes @members, @anyone or %s; name other accounts in each request."
+                            .formatted(caller.name()));
+        }
+        return names;
     }
 
     /** Returns the sorted names of the requested accounts that {@code allowed} permits. */
-    static List<String> narrow(PoolState state, List<String> allowed, List<String> requested) {
+    private static List<String> narrow(
+            PoolState state, Caller caller, List<String> allowed, List<String> requested) {
         if (requested.isEmpty() || requested.size() > Limits.MAX_SERVED_BY) {
             throw invalid(
                     "served_by must name 1 to %d accounts; leave it out for the pool's default."
@@ -54,7 +75,9 @@ public final class ServedBy {
                 intersect(
                                 state,
                                 allowed,
-                                requested.stream().map(name -> entry(state, name.strip())).toList())
+                                requested.stream()
+                                        .map(name -> entry(state, caller, name.strip()))
+                                        .toList())
                         .distinct()
                         .sorted()
                         .toList();
@@ -86,7 +109,7 @@ public final class ServedBy {
                                 .isPresent());
     }
 
-    private static String entry(PoolState state, String name) {
+    private static String entry(PoolState state, Caller caller, String name) {
         if (name.equalsIgnoreCase(MEMBERS) || name.equalsIgnoreCase(ANYONE)) {
             return name.toLowerCase(Locale.ROOT);
         }
@@ -95,7 +118,8 @@ public final class ServedBy {
             throw invalid(
                     "served_by has an empty or invalid account name; write it like asha,bela, or @members or @anyone, or leave it out for the pool's default.");
         }
-        if (state.accounts().findByName(name).isEmpty()) {
+        // To others, an unknown name looks like an account without workers.
+        if (caller.isVouched() && state.accounts().findByName(name).isEmpty()) {
             throw invalid(
                     "served_by names '%s', but this pool has no such account; check the spelling."
                             .formatted(name));

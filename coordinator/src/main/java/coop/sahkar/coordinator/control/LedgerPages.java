@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ledger.CreditAccount;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.LedgerPolicy;
@@ -18,7 +19,10 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 
-/** Splits the ledger into messages of bounded size. */
+/**
+ * Splits the ledger into messages of bounded size. The ledger knows a guest by account id, as the
+ * public record does; a request for one account may use its name, and gets that name back.
+ */
 public final class LedgerPages {
     private static final int ACCOUNTS_PER_PART = 500;
 
@@ -26,10 +30,18 @@ public final class LedgerPages {
     private final Ledger ledger;
     private final LedgerRequest request;
 
+    /** The requested account as the ledger calls it; empty for all. */
+    private final String requested;
+
     public LedgerPages(PoolState state, LedgerRequest request) {
         this.state = state;
         this.ledger = state.ledger();
         this.request = request;
+        this.requested =
+                state.accounts()
+                        .findByName(request.getAccount())
+                        .map(Account::recordName)
+                        .orElse(request.getAccount());
     }
 
     /** Passes the messages to a consumer in order. */
@@ -50,7 +62,7 @@ public final class LedgerPages {
         out.accept(part.build());
         if (request.getPostings()) {
             for (Posting posting : ledger.journal()) {
-                if (request.getAccount().isEmpty() || posting.touches(request.getAccount())) {
+                if (requested.isEmpty() || posting.touches(requested)) {
                     out.accept(LedgerPart.newBuilder().addPostings(posting(posting)).build());
                 }
             }
@@ -58,7 +70,11 @@ public final class LedgerPages {
     }
 
     private boolean isRequested(String account) {
-        return request.getAccount().isEmpty() || request.getAccount().equals(account);
+        return requested.isEmpty() || requested.equals(account);
+    }
+
+    private String displayName(String account) {
+        return requested.isEmpty() ? account : request.getAccount();
     }
 
     private LedgerHead head() {
@@ -88,7 +104,7 @@ public final class LedgerPages {
 
     private LedgerAccount account(String name, CreditAccount account, List<String> workers) {
         return LedgerAccount.newBuilder()
-                .setName(name)
+                .setName(displayName(name))
                 .setBalanceMicros(account.balanceMicros())
                 .setEarnedMicros(account.earnedMicros())
                 .setSpentMicros(account.spentMicros())
@@ -119,7 +135,7 @@ public final class LedgerPages {
         return message.build();
     }
 
-    private static LedgerAmount amount(String account, long micros) {
-        return LedgerAmount.newBuilder().setAccount(account).setMicros(micros).build();
+    private LedgerAmount amount(String account, long micros) {
+        return LedgerAmount.newBuilder().setAccount(displayName(account)).setMicros(micros).build();
     }
 }

@@ -11,6 +11,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RepairRequest;
 import coop.sahkar.proto.v1.RoutesGrpc;
@@ -58,6 +59,15 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
     }
 
     private RepairReply nextRoute(RepairRequest request, Ticket current) {
+        if (PeerGate.caller()
+                .filter(caller -> !caller.id().equals(current.head().workerId()))
+                .isPresent()) {
+            // The reply names workers and their addresses, and every stage and caller has a ticket.
+            return refused(
+                    Problem.of(
+                            Problem.Kind.UNAUTHORIZED,
+                            "Only a session's head can have its route repaired."));
+        }
         if (request.getLostWorkersCount() > Limits.MAX_STAGES) {
             return tooMany("lost", request.getLostWorkersCount());
         }

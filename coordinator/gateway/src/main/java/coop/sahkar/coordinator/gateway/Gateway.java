@@ -57,6 +57,7 @@ import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.InFlightRequests;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
@@ -493,7 +494,12 @@ public final class Gateway implements AutoCloseable {
     private static void mountPool(
             ServerBuilder builder, PoolMonitor monitor, VisibilityPolicy visibility) {
         PoolRoutes routes = new PoolRoutes(monitor);
-        mount(builder, "/status", (context, _) -> monitor.status(visibility.visibility(context)));
+        mount(
+                builder,
+                "/status",
+                (context, _) ->
+                        monitor.status(
+                                visibility.visibility(context), Callers.guestWorkers(context)));
         mount(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
         mount(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
         mount(builder, ApiPaths.CAPACITY, (context, _) -> routes.capacity(context));

@@ -9,10 +9,12 @@ import coop.sahkar.coordinator.gateway.access.Denial;
 import coop.sahkar.coordinator.gateway.access.Operation;
 import coop.sahkar.coordinator.gateway.access.ReasonRule;
 import coop.sahkar.coordinator.gateway.access.Requester;
+import coop.sahkar.coordinator.gateway.access.VisitorView;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.NodeName;
@@ -22,8 +24,10 @@ import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.EmbedReply;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.LedgerRequest;
 import coop.sahkar.proto.v1.PoolStatus;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor.PrototypeMarshaller;
 import io.grpc.ServerCall;
@@ -35,11 +39,13 @@ import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Enforces the {@link AccessTable} on gRPC calls, and redacts the responses to visitors. It checks
- * every call, so revoking a certificate also affects existing connections.
+ * Enforces the {@link AccessTable} on gRPC calls, and redacts the responses to visitors and guests.
+ * It checks every call, so revoking a certificate also affects existing connections.
  */
 final class GrpcAccessInterceptor implements ServerInterceptor {
     private final Requesters requesters;
@@ -77,8 +83,12 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
             if (refusal != null) {
                 return close(call, refusal);
             }
-            Callers.setVisibility(context, PageVisibility.NAMES);
-            return PeerGate.startCall(peer, call, headers, next);
+            boolean seesNames = peer == null || !requesters.isGuestWorker(peer);
+            Callers.setVisibility(
+                    context,
+                    seesNames ? PageVisibility.NAMES : requesters.policy().visitorVisibility());
+            return PeerGate.startCall(
+                    peer, seesNames ? call : mapped(call, redactor::redact), headers, next);
         }
         Requester requester = requesters.identifyGrpc(context);
         Optional<Denial> denial = operation.check(requester, accounts);
@@ -93,7 +103,42 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
                 return close(call, Status.INVALID_ARGUMENT.withDescription(malformed.getMessage()));
             }
         }
-        return next.startCall(redacted(call, requester), headers);
+        ServerCall.Listener<Q> listener =
+                next.startCall(
+                        mapped(call, message -> visible(message, requester, context)), headers);
+        return operation.visitors() == VisitorView.NAMES_OR_OWN
+                        && requester.visibility() != PageVisibility.NAMES
+                ? ownAccountOnly(call, listener, Callers.guest(context).orElseThrow().account())
+                : listener;
+    }
+
+    /** Refuses a guest's request for more of the ledger than the guest's account. */
+    private static <Q, A> ServerCall.Listener<Q> ownAccountOnly(
+            ServerCall<Q, A> call, ServerCall.Listener<Q> listener, String account) {
+        return new SimpleForwardingServerCallListener<>(listener) {
+            private boolean permitted = true;
+
+            @Override
+            public void onMessage(Q message) {
+                permitted &=
+                        message instanceof LedgerRequest request
+                                && request.getAccount().equals(account);
+                super.onMessage(message);
+            }
+
+            @Override
+            public void onHalfClose() {
+                if (permitted) {
+                    super.onHalfClose();
+                } else {
+                    call.close(
+                            Status.PERMISSION_DENIED.withDescription(
+                                    "This pool shows the ledger only to its members; 'sahkar ledger statement %s' shows your account."
+                                            .formatted(account)),
+                            new Metadata());
+                }
+            }
+        };
     }
 
     /**
@@ -163,23 +208,26 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
         return new ServerCall.Listener<>() {};
     }
 
-    private <Q, A> ServerCall<Q, A> redacted(ServerCall<Q, A> call, Requester requester) {
+    private static <Q, A> ServerCall<Q, A> mapped(
+            ServerCall<Q, A> call, UnaryOperator<Object> redaction) {
         return new SimpleForwardingServerCall<>(call) {
             @Override
             @SuppressWarnings("unchecked") // redaction preserves the type
             public void sendMessage(A message) {
-                if (message instanceof PoolStatus status) {
-                    super.sendMessage((A) visibleStatus(status, requester));
-                } else if (requester.visibility() == PageVisibility.NAMES) {
-                    super.sendMessage(message);
-                } else {
-                    super.sendMessage((A) redactor.redact(message));
-                }
+                super.sendMessage((A) redaction.apply(message));
             }
         };
     }
 
-    private PoolStatus visibleStatus(PoolStatus status, Requester requester) {
+    private Object visible(Object message, Requester requester, ServiceRequestContext context) {
+        if (message instanceof PoolStatus status) {
+            return visibleStatus(status, requester, Callers.guestWorkers(context));
+        }
+        return requester.visibility() == PageVisibility.NAMES ? message : redactor.redact(message);
+    }
+
+    private PoolStatus visibleStatus(PoolStatus status, Requester requester, Set<String> own) {
+        WorkerPseudonyms names = redactor.names().except(own);
         PublicAddress address = requesters.options().publicAddress();
         PageVisibility level = requester.visibility();
         PoolStatus.Builder visible =
@@ -188,17 +236,18 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
                             status.toBuilder()
                                     .addAllGateways(
                                             address == null ? List.of() : pool.coordinators());
-                    case POOL -> redactor.names().redact(status).toBuilder();
+                    case POOL -> names.redact(status).toBuilder();
                     case NOTHING ->
                             PoolStatus.newBuilder()
                                     .setCoordinatorId(status.getCoordinatorId())
                                     .setLeaderId(status.getLeaderId())
                                     .setSoftware(status.getSoftware())
-                                    .setUnixMillis(status.getUnixMillis());
+                                    .setUnixMillis(status.getUnixMillis())
+                                    .addAllWorkers(names.ownWorkers(status));
                 };
         if (level == PageVisibility.NOTHING && requester.directPlaintext()) {
             // A publisher has no credentials either, and waits until its model is served.
-            visible.addAllModels(redactor.names().redact(status).getModelsList());
+            visible.addAllModels(names.redact(status).getModelsList());
         }
         return visible.setAnonymized(level != PageVisibility.NAMES)
                 .setPublicAddress(address == null ? "" : address.endpoint())

@@ -3,12 +3,19 @@ package coop.sahkar.coordinator.gateway;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
+import coop.sahkar.proto.MarkedText;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ListModelsReply;
+import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.util.List;
 
-/** Removes worker names and addresses from the gRPC responses of visitors. */
+/**
+ * Removes worker names and addresses from the gRPC responses to visitors, guests and guests'
+ * workers.
+ */
 record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
 
     /** Returns a message of the same type. */
@@ -21,8 +28,15 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
                             .addAllModels(
                                     reply.getModelsList().stream().map(names::redact).toList())
                             .build();
+            case RepairReply reply when reply.hasRefused() ->
+                    reply.toBuilder().setRefused(redact(reply.getRefused())).build();
             default -> message;
         };
+    }
+
+    private coop.sahkar.proto.v1.Problem redact(coop.sahkar.proto.v1.Problem wire) {
+        Problem problem = Wire.fromWire(wire);
+        return Wire.toWire(problem.reworded(MarkedText.of(names.redact(problem.marked()))));
     }
 
     private GenerationEvent redactEvent(GenerationEvent.Builder event) {

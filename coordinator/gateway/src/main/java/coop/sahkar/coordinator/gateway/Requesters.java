@@ -12,8 +12,11 @@ import coop.sahkar.coordinator.gateway.access.Requester;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.GuestView;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.proto.tls.NodeName;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.ForwardedCaller;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
@@ -25,16 +28,16 @@ import java.util.Optional;
  */
 record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy policy) {
 
-    /** Over HTTP, only an API key shows more than visitors see. */
+    /** Over HTTP, only a member's API key shows more than visitors see. */
     Requester identifyHttp(ServiceRequestContext context) {
         LocalRequests.addOllamaKey(context, options);
         return identify(context, false);
     }
 
     /**
-     * Over gRPC, nodes see everything too. A pool without TLS has no certificates; there, callers
-     * on the machine of this coordinator or of a worker count as nodes, unless visitors see
-     * nothing.
+     * Over gRPC, nodes other than guests' workers see everything too. A pool without TLS has no
+     * certificates; there, callers on the machine of this coordinator or of a worker count as
+     * nodes, unless visitors see nothing.
      */
     Requester identifyGrpc(ServiceRequestContext context) {
         return identify(context, true);
@@ -72,6 +75,7 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
                 authentication,
                 visibility,
                 hasCertificate(context),
+                identifyGuest(context),
                 false,
                 options.publicAddress() != null);
     }
@@ -109,15 +113,43 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
                 authentication,
                 visibility,
                 hasCertificate,
+                identifyGuest(context),
                 direct,
                 options.publicAddress() != null);
     }
 
+    /** Stores the guest behind a request, if there is one. */
+    private boolean identifyGuest(ServiceRequestContext context) {
+        Optional<String> account =
+                Callers.find(context)
+                        .filter(Caller::isGuest)
+                        .map(Caller::account)
+                        .or(() ->
+                                certificate(context)
+                                        .filter(this::isGuestWorker)
+                                        .flatMap(worker -> pool.standings().owner(worker.id())));
+        account.ifPresent(id ->
+                Callers.setGuest(
+                        context,
+                        () -> GuestView.of(pool.accessControl().accounts().localState(), id)));
+        return account.isPresent();
+    }
+
+    boolean isGuestWorker(NodeName node) {
+        return node.role() == Role.WORKER && pool.standings().isStranger(node.id());
+    }
+
     private boolean hasCertificate(ServiceRequestContext context) {
+        return certificate(context).filter(node -> !isGuestWorker(node)).isPresent();
+    }
+
+    private Optional<NodeName> certificate(ServiceRequestContext context) {
         return ForwardedCallers.certificate(context)
-                .flatMap(peer ->
-                        pool.transport().tls().filter(tls -> !tls.revocations().revoked(peer)))
-                .isPresent();
+                .filter(peer ->
+                        pool.transport()
+                                .tls()
+                                .filter(tls -> !tls.revocations().revoked(peer))
+                                .isPresent());
     }
 
     private boolean isDirectPlaintext(ServiceRequestContext context) {

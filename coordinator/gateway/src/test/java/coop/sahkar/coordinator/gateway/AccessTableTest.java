@@ -1,10 +1,14 @@
 package coop.sahkar.coordinator.gateway;
 
+import static coop.sahkar.coordinator.gateway.AccessTestPool.GUEST;
+import static coop.sahkar.coordinator.gateway.AccessTestPool.GUEST_WORKER;
+import static coop.sahkar.coordinator.gateway.AccessTestPool.MEMBER;
 import static coop.sahkar.coordinator.gateway.AccessTestPool.MODEL;
 import static coop.sahkar.coordinator.gateway.AccessTestPool.WORKERS;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.TextFormat;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
@@ -13,6 +17,8 @@ import com.linecorp.armeria.server.Server;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import com.linecorp.armeria.server.grpc.GrpcService;
 import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.coordinator.FakeWorker;
+import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.AccessTestPool.HeadBehaviour;
 import coop.sahkar.coordinator.gateway.AccessTestPool.Sender;
@@ -26,12 +32,23 @@ import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.gateway.http.MethodRouter;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.AccountsGrpc;
+import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.DirectLinksGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
+import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.ModelsGrpc;
+import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.ReachGrpc;
+import coop.sahkar.proto.v1.RendezvousRequest;
+import coop.sahkar.proto.v1.RepairRequest;
+import coop.sahkar.proto.v1.RoutesGrpc;
+import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.testing.SystemStage;
 import io.grpc.MethodDescriptor;
 import java.nio.charset.StandardCharsets;
@@ -47,6 +64,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -55,6 +73,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
 
 /**
  * Calls every operation of the {@link AccessTable} as each kind of caller, and compares the result
@@ -68,12 +87,14 @@ class AccessTableTest {
 
     private static final Set<Sender> VALID_KEYS = EnumSet.range(Sender.SERVICE, Sender.HOST_KEY);
     private static final Set<Sender> VALID_NODES =
-            EnumSet.range(Sender.WORKER_NODE, Sender.COORDINATOR_NODE);
+            EnumSet.range(Sender.GUEST_NODE, Sender.COORDINATOR_NODE);
+    private static final Set<Sender> GUESTS = EnumSet.of(Sender.GUEST, Sender.GUEST_NODE);
+    private static final Set<String> GUESTS_OWN = Set.of(GUEST, GUEST_WORKER);
 
     /** Errors of services that check the arguments after the interceptor has let a call pass. */
     private static final Pattern SERVICE_REFUSAL =
             Pattern.compile(
-                    "Only coordinators of this pool (share|forward)|a worker can remove only itself|cannot add machines|The relay serves");
+                    "Only coordinators of this pool (share|forward)|a worker can remove only itself|cannot add machines|Only a guest's own|The relay serves");
 
     private static final Pattern BASE64 = Pattern.compile("[\\w+/-]{40,}");
 
@@ -166,7 +187,7 @@ class AccessTableTest {
     }
 
     @Test
-    void failuresNameNoMachineToVisitors() throws Exception {
+    void failuresNameNoMachineToVisitorsOrGuests() throws Exception {
         try (AccessTestPool pool = new AccessTestPool(directory, true)) {
             List<Runnable> faults =
                     List.of(
@@ -193,20 +214,185 @@ class AccessTableTest {
                     ENDPOINTS.stream().filter(e -> e.row().permission().admitsVisitors()).toList();
             for (Runnable fault : faults) {
                 fault.run();
-                gateways.forEach((setup, gateway) ->
-                        callAll(
-                                pool,
-                                setup,
-                                Sender.VISITOR,
-                                pool.client(Sender.VISITOR, gateway),
-                                open));
+                for (Sender sender : List.of(Sender.VISITOR, Sender.GUEST, Sender.GUEST_NODE)) {
+                    gateways.forEach((setup, gateway) ->
+                            callAll(pool, setup, sender, pool.client(sender, gateway), open));
+                }
                 Reply toMember =
                         pool.client(Sender.MEMBER)
                                 .send("POST", "/v1/completions", body("/v1/completions", false));
                 assertThat(toMember.status()).isEqualTo("503");
-                assertThat(leaks(pool, toMember)).as(toMember.body()).isNotEmpty();
+                assertThat(leaks(pool, Sender.MEMBER, toMember)).as(toMember.body()).isNotEmpty();
             }
         }
+    }
+
+    @Test
+    void aGuestSeesTheirOwnMachineAndCreditsAndNoOthers() throws Exception {
+        try (AccessTestPool pool = new AccessTestPool(directory, true)) {
+            pool.startGuestWorker();
+            for (Sender sender : List.of(Sender.MEMBER, Sender.GUEST)) {
+                pool.client(sender).ok("POST", "/v1/completions", body("/v1/completions", false));
+            }
+            pool.advanceUntil(() ->
+                    pool.client(Sender.MEMBER)
+                            .send("GET", "/v1/ledger", Map.of())
+                            .body()
+                            .contains(GUEST));
+            for (PageVisibility visibility : List.of(PageVisibility.NOTHING, PageVisibility.POOL)) {
+                Setup setup = new Setup(visibility, false, true, Link.TLS);
+                Gateway gateway = pool.gateway(setup.options());
+                for (Sender sender : GUESTS) {
+                    OperationClient guest = pool.client(sender, gateway);
+                    assertThat(guest.call(PoolGrpc.getStatusMethod(), "").body())
+                            .contains(GUEST_WORKER, GUEST + "-pc");
+                    assertThat(
+                                    guest.call(
+                                                    LedgerGrpc.getReadMethod(),
+                                                    "postings: true account: '%s'".formatted(GUEST))
+                                            .body())
+                            .contains("name: \"%s\"".formatted(GUEST), "postings");
+                    assertThat(
+                                    guest.call(
+                                                    LedgerGrpc.getReadMethod(),
+                                                    "account: '%s'".formatted(MEMBER))
+                                            .status())
+                            .isEqualTo("PERMISSION_DENIED");
+                }
+                checkOwnDataOverHttp(pool.client(Sender.GUEST, gateway), visibility);
+
+                for (Sender sender : List.of(Sender.VISITOR, Sender.GUEST, Sender.GUEST_NODE)) {
+                    callAll(
+                            pool,
+                            setup,
+                            sender,
+                            pool.client(sender, gateway),
+                            ENDPOINTS.stream()
+                                    .filter(e -> e.row().permission().admitsVisitors())
+                                    .toList());
+                }
+            }
+        }
+    }
+
+    private static void checkOwnDataOverHttp(OperationClient guest, PageVisibility visibility) {
+        JsonNode statement = guest.ok("GET", "/v1/ledger?account=" + GUEST, Map.of());
+        assertThat(statement.at("/data/0/account").stringValue()).isEqualTo(GUEST);
+        assertThat(statement.get("postings")).isNotEmpty();
+        assertThat(guest.ok("GET", "/v1/usage", Map.of()).at("/data/0/account").stringValue())
+                .isEqualTo(GUEST);
+        assertThat(guest.send("GET", "/status", Map.of()).body())
+                .contains(GUEST_WORKER, GUEST + "-pc");
+        for (String path :
+                List.of(
+                        "/v1/ledger?account=" + MEMBER,
+                        "/v1/ledger?account=nobody",
+                        "/v1/members",
+                        "/v1/record")) {
+            Reply refused = guest.send("GET", path, Map.of());
+            assertThat(refused.status()).as(path).isEqualTo("403");
+            assertThat(refused.body()).as(path).contains("member").doesNotContain("API key");
+        }
+        if (visibility == PageVisibility.POOL) {
+            assertThat(
+                            guest.ok("GET", "/v1/pool/machines?search=" + GUEST, Map.of())
+                                    .at("/data/0/name")
+                                    .stringValue())
+                    .startsWith(GUEST + "-pc");
+            assertThat(guest.ok("GET", "/v1/pool/machines?search=Wombat", Map.of()).get("data"))
+                    .isEmpty();
+            assertThat(guest.send("GET", "/v1/ledger", Map.of()).body()).contains(GUEST);
+        }
+        for (String path : List.of("/v1/completions", "/v1/account/keys")) {
+            Map<String, Object> body = new HashMap<>(body(path, false));
+            Function<String, String> servedBy =
+                    name -> {
+                        body.put("served_by", List.of(name));
+                        return guest.send("POST", path, body)
+                                .body()
+                                .replace(name, "")
+                                .replaceAll("req_\\w+", "");
+                    };
+            assertThat(servedBy.apply("nobody"))
+                    .as("whether an account exists")
+                    .contains("error")
+                    .isEqualTo(servedBy.apply("pangolin"));
+        }
+    }
+
+    @Test
+    void aGuestsWorkerLearnsOnlyWhatARouteOrADownloadNeeds() throws Exception {
+        try (AccessTestPool pool = new AccessTestPool(directory, true)) {
+            FakeWorker worker = pool.startGuestWorker();
+            OperationClient node = pool.client(Sender.GUEST_NODE);
+
+            pool.client(Sender.MEMBER)
+                    .ok("POST", "/v1/completions", body("/v1/completions", false));
+
+            RendezvousRequest rendezvous =
+                    RendezvousRequest.newBuilder()
+                            .setWorkerId(GUEST_WORKER)
+                            .setToken(worker.received.getFirst().getWelcome().getRelayToken())
+                            .setPeerId(WORKERS.getFirst())
+                            .setInvited(true)
+                            .build();
+            if (!node.call(
+                            DirectLinksGrpc.getRendezvousMethod(),
+                            TextFormat.printer().printToString(rendezvous))
+                    .body()
+                    .contains("Only workers that may be neighbours")) {
+                failures.add("a rendezvous shows the address of a worker that is no neighbour");
+            }
+            List<Reply> replies = new ArrayList<>(List.of(repair(node, pool.ticket)));
+
+            pool.client(Sender.OPERATOR).ok("POST", "/v1/notice", Map.of("text", "Down on Monday"));
+            pool.workers.forEach(FakeWorker::kill);
+            pool.advanceUntil(() ->
+                    worker.received.stream()
+                            .anyMatch(message -> !message.getNotice().getOutage().isEmpty()));
+            replies.add(repair(node, withGuestHead(pool)));
+            assertThat(replies.getLast().body()).contains("No other worker serves");
+            assertThat(worker.received.toString()).contains("announcement: \"Down on Monday\"");
+            replies.add(new Reply("OK", "", worker.received.toString()));
+            replies.forEach(reply -> failures.addAll(leaks(pool, Sender.GUEST_NODE, reply)));
+            List<CoordinatorMessage> toMember = pool.workers.getFirst().received;
+            assertThat(toMember.toString()).contains("password");
+            if (toMember.stream()
+                    .anyMatch(message -> message.getMeasure().toString().contains(GUEST_WORKER))) {
+                failures.add("a member's worker dials a guest's that is no neighbour");
+            }
+
+            // Without audits there is no probation, so the guest's worker replaces the lost ones,
+            // and
+            // then learns the address of its neighbour.
+            pool.set("pool.audit_interval_millis", "0");
+            pool.advanceUntil(() -> worker.assignment().toString().contains("tiny.gguf"));
+            var _ =
+                    new FakeWorker(
+                            pool.client(Sender.WORKER_NODE).channel(),
+                            FakeWorker.hello("shed-tapir"),
+                            false);
+            pool.advanceUntil(() -> worker.peersToMeasure().contains("shed-tapir"));
+            if (worker.received.toString().contains("password")) {
+                failures.add("a source's password is sent");
+            }
+        }
+    }
+
+    private static Reply repair(OperationClient worker, SignedTicket ticket) {
+        RepairRequest request = RepairRequest.newBuilder().setCurrent(ticket).build();
+        return worker.call(
+                RoutesGrpc.getRepairMethod(), TextFormat.printer().printToString(request));
+    }
+
+    private static SignedTicket withGuestHead(AccessTestPool pool) {
+        GatewayPool coordinator = pool.nodes.getFirst().coordinator();
+        Ticket ticket = Objects.requireNonNull(coordinator.verifyTicket(pool.ticket));
+        List<RouteStage> route = new ArrayList<>(ticket.stages());
+        route.set(0, new RouteStage(GUEST_WORKER, "127.0.0.1:4000", ticket.head().span()));
+        return Tickets.toWire(
+                Objects.requireNonNull(
+                        coordinator.signTicket(ticket.withRoute(ticket.epoch(), route))));
     }
 
     private void callAllAsVisitor(AccessTestPool pool, Setup setup) {
@@ -230,12 +416,12 @@ class AccessTableTest {
             OperationClient client,
             List<Endpoint> endpoints) {
         client.header("x-sahkar-resumable", "true");
-        boolean generates = sender == Sender.VISITOR;
+        boolean generates = sender == Sender.VISITOR || GUESTS.contains(sender);
         boolean healthy = generates && pool.heads == HeadBehaviour.SERVES && pool.modelIsReady();
         for (Endpoint endpoint : endpoints) {
             boolean allowed =
                     isPermitted(endpoint, sender, setup) && isVisible(endpoint, sender, setup);
-            for (Reply reply : call(client, endpoint, pool.spareKeyId(sender), generates)) {
+            for (Reply reply : call(pool, client, endpoint, sender, generates)) {
                 String call =
                         "%s as %s in %s: %s %.300s"
                                 .formatted(
@@ -257,7 +443,7 @@ class AccessTableTest {
                     failures.add("no completion: " + call);
                 }
                 if (!seesNames(endpoint, sender, setup)) {
-                    leaks(pool, reply)
+                    leaks(pool, sender, reply)
                             .forEach(leak ->
                                     failures.add(
                                             "leak in %s: %s".formatted(endpoint.name(), leak)));
@@ -285,7 +471,7 @@ class AccessTableTest {
                     case VOTER -> Set.of(Sender.MEMBER, Sender.OPERATOR);
                     case INVITER, OPERATOR -> Set.of(Sender.OPERATOR, Sender.HOST_KEY);
                     case ANY_NODE -> VALID_NODES;
-                    case WORKER_NODE -> Set.of(Sender.WORKER_NODE);
+                    case WORKER_NODE -> Set.of(Sender.GUEST_NODE, Sender.WORKER_NODE);
                     case PUBLISHER_NODE -> Set.of(Sender.PUBLISHER_NODE, Sender.COORDINATOR_NODE);
                     case COORDINATOR_NODE -> Set.of(Sender.COORDINATOR_NODE);
                 };
@@ -303,11 +489,11 @@ class AccessTableTest {
         return seesNames(endpoint, sender, setup)
                 || switch (endpoint.row().visitors()) {
                     case LABELS -> true;
-                    case LABELS_UNLESS_NONE -> seesPool;
+                    case LABELS_UNLESS_NONE, LABELS_UNLESS_NONE_OR_OWN -> seesPool;
                     case LABELS_UNLESS_NONE_AND_PUBLIC -> seesPool || !setup.publicName();
                     case LABELS_UNLESS_NONE_AND_KEY_REQUIRED ->
                             seesPool || users(setup).contains(sender);
-                    case NAMES_ONLY -> false;
+                    case NAMES_ONLY, NAMES_OR_OWN -> false;
                     case NAMES_OR_DIRECT -> setup.link() == Link.PLAINTEXT;
                 };
     }
@@ -319,8 +505,9 @@ class AccessTableTest {
                                 && (setup.visibility() == PageVisibility.POOL
                                         || endpoint.row().permission().nodes() != null));
         return setup.visibility() == PageVisibility.NAMES
-                || VALID_KEYS.contains(sender)
-                || (endpoint.method() != null && countsAsNode);
+                || (!GUESTS.contains(sender)
+                        && (VALID_KEYS.contains(sender)
+                                || (endpoint.method() != null && countsAsNode)));
     }
 
     private static boolean isRefusal(Reply reply) {
@@ -338,8 +525,10 @@ class AccessTableTest {
                 || reply.status().equals("UNIMPLEMENTED");
     }
 
-    /** Returns the hidden names in a reply, each with its context. Also looks inside tickets. */
-    private static List<String> leaks(AccessTestPool pool, Reply reply) {
+    /**
+     * Returns other people's names in a reply, each with its context. Also looks inside tickets.
+     */
+    private static List<String> leaks(AccessTestPool pool, Sender sender, Reply reply) {
         String plain = reply.metadata() + "\n" + reply.body();
         String text =
                 plain
@@ -348,6 +537,7 @@ class AccessTableTest {
                                 .map(run -> decode(run.group()))
                                 .collect(Collectors.joining());
         return pool.hidden.stream()
+                .filter(name -> !(GUESTS.contains(sender) && GUESTS_OWN.contains(name)))
                 .filter(text::contains)
                 .map(name ->
                         text.substring(Math.max(0, text.indexOf(name) - 60), text.indexOf(name))
@@ -360,11 +550,25 @@ class AccessTableTest {
         return new String(Base64.getDecoder().decode(whole), StandardCharsets.ISO_8859_1);
     }
 
+    /** Calls an endpoint so that the pool's accounts stay as they are. */
+    static List<Reply> call(
+            AccessTestPool pool,
+            OperationClient client,
+            Endpoint endpoint,
+            Sender sender,
+            boolean generates) {
+        Supplier<List<Reply>> call =
+                () -> call(client, endpoint, pool.spareKeyId(sender), generates);
+        return sender == Sender.GUEST && endpoint.name().equals("DELETE /v1/account")
+                ? pool.asNewGuest(client, call)
+                : call.get();
+    }
+
     /**
      * Sends requests that change nothing of importance. Inference requests are valid only with
      * {@code generates}, since signing their tickets would take most of the test's time.
      */
-    static List<Reply> call(
+    private static List<Reply> call(
             OperationClient client, Endpoint endpoint, String keyId, boolean generates) {
         MethodDescriptor<?, ?> method = endpoint.method();
         if (method != null) {
@@ -530,6 +734,17 @@ class AccessTableTest {
         requests.put(
                 "DELETE /v1/workers/{id}/exclusion",
                 reason -> operator.send("DELETE", exclusion + "?reason=" + reason, Map.of()));
+        Map.<String, Map<String, ?>>of(
+                        "/v1/people/tier", Map.of("names", List.of(GUEST), "tier", "anonymous"),
+                        "/v1/people/suspend", Map.of("names", List.of(GUEST)),
+                        "/v1/people/reinstate", Map.of("names", List.of(GUEST)),
+                        "/v1/people/delete", Map.of("names", List.of(GUEST)),
+                        "/v1/blocks", Map.of("network", "192.0.2.0/24", "seconds", 60),
+                        "/v1/lockdown", Map.of())
+                .forEach((path, body) ->
+                        requests.put(
+                                "POST " + path,
+                                reason -> operator.send("POST", path + "?reason=" + reason, body)));
         requests.putAll(grpcRequestsThatNeedAReason(pool, keyIds.getLast()));
         return requests;
     }

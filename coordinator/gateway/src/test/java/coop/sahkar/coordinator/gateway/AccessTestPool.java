@@ -20,6 +20,7 @@ import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
@@ -38,6 +39,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.TokenRequest;
@@ -65,6 +67,7 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.SynchronousQueue;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
@@ -77,6 +80,7 @@ final class AccessTestPool implements AutoCloseable {
     static final String OPERATOR = "quokka";
     static final String MEMBER = "narwhal";
     static final String GUEST = "axolotl";
+    static final String GUEST_WORKER = "loft-quail";
     static final List<String> WORKERS = List.of("attic-ibex", "cellar-okapi");
 
     /**
@@ -111,6 +115,8 @@ final class AccessTestPool implements AutoCloseable {
         ISSUED_KEY,
         OPERATOR,
         HOST_KEY,
+        /** The certificate of {@link #GUEST_WORKER}. */
+        GUEST_NODE,
         WORKER_NODE,
         PUBLISHER_NODE,
         COORDINATOR_NODE,
@@ -127,6 +133,9 @@ final class AccessTestPool implements AutoCloseable {
     final List<FakeWorker> workers = new ArrayList<>();
     volatile HeadBehaviour heads = HeadBehaviour.SERVES;
 
+    /** The ticket of the latest generation. */
+    volatile SignedTicket ticket = SignedTicket.getDefaultInstance();
+
     private final ManualTime time;
     private final List<AutoCloseable> resources = new ArrayList<>();
     private final Map<Sender, String> keys = new HashMap<>();
@@ -138,6 +147,7 @@ final class AccessTestPool implements AutoCloseable {
     private final Coordinator coordinator;
     private final Gateway gateway;
     private final Transport user;
+    private int newGuests;
 
     AccessTestPool(Path directory, boolean tls) throws Exception {
         this(directory, tls, 1);
@@ -174,7 +184,8 @@ final class AccessTestPool implements AutoCloseable {
             transports.put(Sender.WORKER_NODE, join(Role.WORKER, "shed-tapir"));
             transports.put(Sender.PUBLISHER_NODE, join(Role.CLIENT, "desk-lemur"));
             transports.put(Sender.REVOKED_NODE, join(Role.WORKER, "barn-gecko"));
-            hidden.addAll(List.of("shed-tapir", "desk-lemur"));
+            transports.put(Sender.GUEST_NODE, joinAsGuest());
+            hidden.addAll(List.of("shed-tapir", "desk-lemur", GUEST_WORKER));
         }
         for (int i = 2; i <= coordinators; i++) {
             addCoordinator("c" + i, tls);
@@ -333,6 +344,23 @@ final class AccessTestPool implements AutoCloseable {
                 .id();
     }
 
+    /** Runs a call with the key of a new guest, which the call may delete. */
+    <T> T asNewGuest(OperationClient client, Supplier<T> call) {
+        OperationClient visitor =
+                newClient(Sender.VISITOR).header("x-forwarded-for", "198.51.100." + ++newGuests);
+        client.header(
+                "authorization",
+                "Bearer "
+                        + visitor.ok("POST", "/v1/signup", Map.of("name", "mayfly"))
+                                .get("key")
+                                .stringValue());
+        try {
+            return call.get();
+        } finally {
+            client.header("authorization", "Bearer " + keys.get(Sender.GUEST));
+        }
+    }
+
     void set(String name, String value) {
         client(Sender.HOST_KEY)
                 .ok("POST", "/v1/policy/settings", Map.of("settings", Map.of(name, value)));
@@ -401,6 +429,32 @@ final class AccessTestPool implements AutoCloseable {
                                 role == Role.COORDINATOR ? List.of("127.0.0.1") : List.of()));
     }
 
+    private Transport joinAsGuest() throws Exception {
+        String token =
+                client(Sender.GUEST)
+                        .ok("POST", "/v1/account/machines", Map.of())
+                        .get("token")
+                        .stringValue();
+        return transport(
+                new Joining(NodeFolder.in(directory.resolve(GUEST_WORKER)), time)
+                        .join(JoinToken.parse(token), GUEST_WORKER, List.of()));
+    }
+
+    /** Attaches the guest's worker, which stays on probation and so serves no layers. */
+    FakeWorker startGuestWorker() {
+        FakeWorker worker =
+                new FakeWorker(
+                        client(Sender.GUEST_NODE).channel(),
+                        FakeWorker.hello(GUEST_WORKER)
+                                .setMemoryBytes(WORKER_MEMORY_BYTES)
+                                .setName(GUEST + "-pc")
+                                .setDirectLinks(true)
+                                .addCapabilities(Capability.LAYER_CHECKS.wireName()),
+                        false);
+        advanceUntil(() -> state().workers().containsKey(GUEST_WORKER));
+        return worker;
+    }
+
     private void startWorker(String id, Transport transport) throws Exception {
         NettyServerBuilder builder =
                 NettyServerBuilder.forAddress(
@@ -441,6 +495,7 @@ final class AccessTestPool implements AutoCloseable {
                                     .setMemoryBytes(WORKER_MEMORY_BYTES)
                                     .setEndpoint(endpoint)
                                     .setName(name)
+                                    .setDirectLinks(true)
                                     .setOwner(MEMBER),
                             false));
         }
@@ -457,6 +512,9 @@ final class AccessTestPool implements AutoCloseable {
                                 PublishRequest.newBuilder()
                                         .setManifest(Fixtures.manifest(MODEL, 6))
                                         .addSources("http://" + address + "/tiny.gguf")
+                                        .addSources(
+                                                "http://%s:password@%s/tiny.gguf"
+                                                        .formatted(MEMBER, address))
                                         .setMinStages(WORKERS.size())
                                         .build());
         advanceUntil(this::modelIsReady);
@@ -486,6 +544,7 @@ final class AccessTestPool implements AutoCloseable {
     private final class Head extends HeadGrpc.HeadImplBase {
         @Override
         public void run(RunRequest request, StreamObserver<GenerationEvent> out) {
+            ticket = request.getTicket();
             var call = new ScriptedHead.Call((ServerCallStreamObserver<GenerationEvent>) out);
             Started.Builder started =
                     Started.newBuilder()

@@ -40,7 +40,7 @@ class ForwardingTest {
 
     /** Fields that differ between any two calls: secrets, times and sliding windows. */
     private static final String PER_CALL =
-            "key|secret|token|ticket|link|qr|now|created|\\w+_at|\\w*_at_millis|unix_millis|\\w+_duration|\\w+_ms|\\w+_per_second|\\w+_this_minute|seed";
+            "key|secret|recovery_code|token|ticket|link|qr|now|created|\\w+_at|\\w*_at_millis|unix_millis|\\w+_duration|\\w+_ms|\\w+_per_second|\\w+_this_minute|seed";
 
     private static final Pattern VARYING_FIELD =
             Pattern.compile(
@@ -120,8 +120,7 @@ class ForwardingTest {
     private static String result(
             AccessTestPool pool, OperationClient client, Endpoint endpoint, Sender sender) {
         pool.awaitReplication();
-        return AccessTableTest.call(
-                        client, endpoint, pool.spareKeyId(sender), sender == Sender.MEMBER)
+        return AccessTableTest.call(pool, client, endpoint, sender, sender == Sender.MEMBER)
                 .stream()
                 .map(reply ->
                         reply.status()

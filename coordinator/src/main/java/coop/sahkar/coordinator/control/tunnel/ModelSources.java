@@ -62,6 +62,19 @@ public final class ModelSources {
         return sources;
     }
 
+    /**
+     * Like {@link #of} for a guest's worker, which gets no URL with a password, and reaches a
+     * publisher through a relay.
+     */
+    public List<String> forGuest(ModelRecord model, PeerOrigin worker) {
+        String publisher =
+                offers.apply(model.id()).flatMap(offer -> offer.endpointFor(worker)).orElse("");
+        return of(model, worker).stream()
+                .filter(source ->
+                        !source.equals(NODE_SCHEME + publisher) && !authority(source).contains("@"))
+                .toList();
+    }
+
     /** Sets the test of whether this coordinator has a complete copy of a model, by id. */
     public void setCopies(Predicate<String> hasCopy) {
         copies = hasCopy;
@@ -76,9 +89,12 @@ public final class ModelSources {
         if (worker.scope() == AddressScope.MACHINE) {
             return true;
         }
-        AddressScope scope =
-                AddressScope.ofEndpoint(source.split("[/?#]", 4)[2].replaceFirst(".*@", ""));
+        AddressScope scope = AddressScope.ofEndpoint(authority(source).replaceFirst(".*@", ""));
         return scope.covers(worker.scope())
                 && (ModelRecord.isWebSource(source) || !isDown.test(source));
+    }
+
+    private static String authority(String source) {
+        return source.split("[/?#]", 4)[2];
     }
 }

@@ -84,8 +84,14 @@ public final class DirectLinksService extends DirectLinksGrpc.DirectLinksImplBas
         boolean allowed =
                 workers.wantsDirectLinks(request.getWorkerId())
                         && workers.wantsDirectLinks(request.getPeerId())
-                        && (LatencyProbePlan.mayBeNeighbours(
-                                        pool.state(), request.getWorkerId(), request.getPeerId())
+                        && ((LatencyProbePlan.mayBeNeighbours(
+                                                pool.state(),
+                                                request.getWorkerId(),
+                                                request.getPeerId())
+                                        && workers.mayLearnAddress(
+                                                pool.state(),
+                                                request.getWorkerId(),
+                                                request.getPeerId()))
                                 || relay.downloadsFrom(request.getWorkerId(), request.getPeerId())
                                 || relay.downloadsFrom(request.getPeerId(), request.getWorkerId()));
         return allowed

@@ -3,6 +3,8 @@ package coop.sahkar.coordinator.control.workers;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.ModelState;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -12,16 +14,20 @@ import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Builds what each donor is told about the pool, from one status. */
 final class PoolNotices {
     private static final int MAX_MODELS = 8;
+    private static final String HIDDEN_NAME = "(name hidden)";
 
     private final PoolStatus status;
     private final PoolCapacity capacity;
     private final PoolNotice common;
+    private final String namedOutage;
+    private final String anonymousOutage;
     private final Map<String, Long> lentBytes = new HashMap<>();
 
     /** By model id, the least memory that other workers would have to lend. */
@@ -30,18 +36,26 @@ final class PoolNotices {
     /** By the id of a leaving worker, the ids of the models that it still holds. */
     private final Map<String, Set<String>> leavingModels = new HashMap<>();
 
-    PoolNotices(String poolName, PoolStatus status) {
+    /** {@code announcement} is the operators' notice; empty for none. */
+    PoolNotices(String poolName, String announcement, PoolStatus status) {
         this.status = status;
         this.capacity = new PoolCapacity(status);
-        String outage =
-                Outages.unavailable(status).stream()
-                        .findFirst()
-                        .map(model -> model.getExplanation() + Outages.absences(status, true))
+        Optional<ModelCoverage> down = Outages.unavailable(status).stream().findFirst();
+        this.namedOutage =
+                down.map(model -> model.getExplanation() + Outages.absences(status, true))
+                        .orElse("");
+        this.anonymousOutage =
+                down.map(model ->
+                                Wire.fromWire(
+                                                        model.getExplanation(),
+                                                        model.getExplanationMentionsList())
+                                                .anonymized(_ -> HIDDEN_NAME)
+                                        + Outages.absences(status, false))
                         .orElse("");
         this.common =
                 PoolNotice.newBuilder()
                         .setPoolName(poolName)
-                        .setOutage(outage)
+                        .setAnnouncement(announcement)
                         .setSoftware(status.getSoftware())
                         .build();
         status.getWorkersList().stream()
@@ -69,9 +83,10 @@ final class PoolNotices {
     /**
      * Returns one worker's notice.
      *
+     * @param guest whether it is a guest's worker, which learns no names
      * @param lastCopies the ids of the models of which only this worker has some layers
      */
-    PoolNotice of(String workerId, Set<String> lastCopies) {
+    PoolNotice of(String workerId, boolean guest, Set<String> lastCopies) {
         long others = capacity.lentBytes() - lentBytes.getOrDefault(workerId, 0L);
         List<String> dependent =
                 status.getModelsList().stream()
@@ -86,7 +101,10 @@ final class PoolNotices {
                         .map(model -> ModelNames.of(model.getModelId()))
                         .limit(MAX_MODELS)
                         .toList();
-        PoolNotice.Builder notice = common.toBuilder().addAllDependentModels(dependent);
+        PoolNotice.Builder notice =
+                common.toBuilder()
+                        .setOutage(guest ? anonymousOutage : namedOutage)
+                        .addAllDependentModels(dependent);
         Set<String> leftModels = leavingModels.get(workerId);
         if (leftModels != null) {
             addReplacements(notice, leftModels);

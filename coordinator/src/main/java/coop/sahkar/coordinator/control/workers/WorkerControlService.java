@@ -22,6 +22,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
@@ -389,6 +390,33 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return connection(workerId).filter(WorkerConnection::wantsDirectLinks).isPresent();
     }
 
+    /**
+     * False if one of two workers is a guest's and no route can link them. A link shows each end's
+     * address to the other.
+     */
+    boolean mayLearnAddress(PoolState state, String one, String other) {
+        WorkerStandings standings = liveness.standings(state);
+        return !(standings.isStranger(one) || standings.isStranger(other))
+                || precedes(state, one, other)
+                || precedes(state, other, one);
+    }
+
+    /** True if a shard of the second worker can follow one of the first; a head follows a tail. */
+    private static boolean precedes(PoolState state, String first, String second) {
+        return state.placement().of(first).stream()
+                .anyMatch(shard -> {
+                    ModelRecord model = state.models().get(shard.modelId());
+                    return model != null
+                            && state.placement().of(second).stream()
+                                    .anyMatch(next ->
+                                            next.modelId().equals(model.id())
+                                                    && next.span().first()
+                                                            == shard.span().end()
+                                                                    % model.manifest()
+                                                                            .blockCount());
+                });
+    }
+
     /** Tells a worker that a peer waits for it in a rendezvous. */
     void invite(String workerId, RendezvousCall call) {
         connection(workerId).ifPresent(connection -> connection.invite(call));
@@ -524,8 +552,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                                 state,
                                 presence,
                                 (id, model) ->
-                                        sources.of(
-                                                model, origins.getOrDefault(id, PeerOrigin.LOCAL)))
+                                        sourcesFor(
+                                                state,
+                                                id,
+                                                model,
+                                                origins.getOrDefault(id, PeerOrigin.LOCAL)))
                         .prefetching(liveness.prefetches().get())
                         .checking(liveness.checks());
         for (WorkerConnection connection : connections) {
@@ -547,9 +578,19 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
             connection.sendCoordinators(
                     gateways.computeIfAbsent(connection.origin().scope(), this::coordinatorsFor));
             connection.sendClock();
-            List<String> peers = plan.peers(id, connection.wantsDirectLinks(), measureRound);
+            List<String> peers =
+                    plan.peers(id, connection.wantsDirectLinks(), measureRound).stream()
+                            .filter(peer -> mayLearnAddress(state, id, peer))
+                            .toList();
             connection.sendMeasurePeers(LatencyAdapter.of(state, presence, peers));
         }
+    }
+
+    private List<String> sourcesFor(
+            PoolState state, String workerId, ModelRecord model, PeerOrigin origin) {
+        return liveness.standings(state).isStranger(workerId)
+                ? sources.forGuest(model, origin)
+                : sources.of(model, origin);
     }
 
     /** A pool without a name goes by this coordinator's address. */
@@ -564,13 +605,16 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         if (connections.isEmpty() || state.cluster().level() < FeatureLevel.ON_DEMAND) {
             return;
         }
-        PoolNotices notices = new PoolNotices(poolName(state), status.get());
+        PoolNotices notices =
+                new PoolNotices(
+                        poolName(state), state.accounts().moderation().notice(), status.get());
         AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshot());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
             connection.sendNotice(
                     notices.of(
                             id,
+                            liveness.standings(state).isStranger(id),
                             assignments.lastCopies(id).stream()
                                     .map(held -> held.getModelId())
                                     .collect(Collectors.toSet())));

@@ -64,12 +64,12 @@ class DepartureNoticesTest {
                         .addWorkers(worker("c", "other", ShardState.SHARD_STATE_FETCHING))
                         .addWorkers(worker("d", "other", ShardState.SHARD_STATE_LOADING))
                         .build();
-        PoolNotices notices = new PoolNotices("pool", status);
+        PoolNotices notices = new PoolNotices("pool", "", status);
 
-        PoolNotice leaving = notices.of("a", Set.of());
+        PoolNotice leaving = notices.of("a", false, Set.of());
         assertThat(leaving.getReplacementBytes()).isEqualTo(27 * GB);
         assertThat(leaving.getReplacementLoading()).isFalse();
-        assertThat(notices.of("b", Set.of()).getReplacementBytes()).isZero();
+        assertThat(notices.of("b", false, Set.of()).getReplacementBytes()).isZero();
     }
 
     @ParameterizedTest
@@ -92,8 +92,8 @@ class DepartureNoticesTest {
                 .setWorkerId("b")
                 .setMemoryBytes(otherGigabytes * GB);
         assertThat(
-                        new PoolNotices("pool", status.build())
-                                .of("a", Set.of())
+                        new PoolNotices("pool", "", status.build())
+                                .of("a", false, Set.of())
                                 .getDependentModelsList())
                 .hasSize(dependent);
     }

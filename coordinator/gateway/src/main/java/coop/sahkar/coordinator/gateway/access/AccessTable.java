@@ -27,8 +27,10 @@ import static coop.sahkar.coordinator.gateway.access.ReasonRule.REQUIRED;
 import static coop.sahkar.coordinator.gateway.access.VisitorView.LABELS_UNLESS_NONE;
 import static coop.sahkar.coordinator.gateway.access.VisitorView.LABELS_UNLESS_NONE_AND_KEY_REQUIRED;
 import static coop.sahkar.coordinator.gateway.access.VisitorView.LABELS_UNLESS_NONE_AND_PUBLIC;
+import static coop.sahkar.coordinator.gateway.access.VisitorView.LABELS_UNLESS_NONE_OR_OWN;
 import static coop.sahkar.coordinator.gateway.access.VisitorView.NAMES_ONLY;
 import static coop.sahkar.coordinator.gateway.access.VisitorView.NAMES_OR_DIRECT;
+import static coop.sahkar.coordinator.gateway.access.VisitorView.NAMES_OR_OWN;
 
 import com.linecorp.armeria.common.HttpMethod;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
@@ -170,7 +172,7 @@ public final class AccessTable {
                             .grpc(ModelsGrpc.getListFitsMethod())
                             .visitors(
                                     LABELS_UNLESS_NONE,
-                                    "This pool's status is visible to callers with an API key only."),
+                                    "This pool's status is visible to callers with a member's API key only."),
                     row("Check whether a model fits", MEMBER_OR_HOST)
                             .at(OWNER)
                             .get("/v1/fit")
@@ -262,7 +264,8 @@ public final class AccessTable {
                     row("List members", KEY_HOLDER)
                             .get("/v1/members")
                             .despiteSuspension()
-                            .forbidden("The list of members needs an API key."),
+                            .forbidden("The list of members needs a member's API key.")
+                            .visitors(NAMES_ONLY),
                     row("Register a signing key", MEMBER)
                             .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys")
@@ -307,18 +310,19 @@ public final class AccessTable {
                             .get("/v1/ledger")
                             .despiteSuspension()
                             .visitors(
-                                    LABELS_UNLESS_NONE,
-                                    "The ledger is open to callers with an API key only."),
+                                    LABELS_UNLESS_NONE_OR_OWN,
+                                    "The ledger is open to callers with a member's API key only."),
                     row("Read the record", USER)
                             .get("/v1/record")
                             .despiteSuspension()
                             .visitors(
                                     NAMES_ONLY,
-                                    "The record is open to callers with an API key only."),
-                    row("Read the ledger or the record", ANYONE)
-                            .grpc(
-                                    LedgerGrpc.getReadMethod(),
-                                    PublicRecordGrpc.getGetEntriesMethod())
+                                    "The record is open to callers with a member's API key only."),
+                    row("Read the ledger", ANYONE)
+                            .grpc(LedgerGrpc.getReadMethod())
+                            .visitors(NAMES_OR_OWN),
+                    row("Read the record", ANYONE)
+                            .grpc(PublicRecordGrpc.getGetEntriesMethod())
                             .visitors(NAMES_ONLY),
                     row("Read the record's checkpoint", ANYONE)
                             .grpc(PublicRecordGrpc.getGetCheckpointMethod()));
@@ -392,11 +396,14 @@ public final class AccessTable {
                             .post("/v1/people/suspend")
                             .reason(REQUIRED)
                             .level(FeatureLevel.GUESTS),
-                    forOperators(
-                                    "Reinstate, admit or delete accounts",
-                                    "reinstates, admits or deletes accounts")
+                    forOperators("Admit guests while operators decide", "admits guests")
                             .at(PREFER_LEADER)
-                            .post("/v1/people/reinstate", "/v1/people/admit", "/v1/people/delete")
+                            .post("/v1/people/admit")
+                            .reason(OPTIONAL)
+                            .level(FeatureLevel.GUESTS),
+                    forOperators("Reinstate or delete accounts", "reinstates or deletes accounts")
+                            .at(PREFER_LEADER)
+                            .post("/v1/people/reinstate", "/v1/people/delete")
                             .reason(FOR_OTHERS_IF_MEMBERS_DECIDE)
                             .level(FeatureLevel.GUESTS),
                     forOperators(

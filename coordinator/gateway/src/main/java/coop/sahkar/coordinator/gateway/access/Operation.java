@@ -37,7 +37,11 @@ public record Operation(
         boolean despiteSuspension) {
 
     private static final String KEY_REQUIRED =
-            "This pool shows this only to callers with an API key.";
+            "This pool shows this only to callers with a member's API key.";
+
+    /** The error for a guest who asks for what visitors may not see. */
+    public static final String MEMBERS_ONLY =
+            "This pool shows this only to its members; ask an operator to admit you.";
 
     /** An HTTP method and a canonical path, with parameters in braces. */
     public record Route(HttpMethod method, String path) {
@@ -86,7 +90,9 @@ public record Operation(
                 && !refused.equals(ApiKeyAuthenticator.KEY_MISSING)) {
             return new Denial.Unauthenticated(refused.problem());
         }
-        return new Denial.Unauthenticated(Problem.of(Problem.Kind.UNAUTHORIZED, hiddenMessage));
+        return requester.guest()
+                ? new Denial.Forbidden(MEMBERS_ONLY, false)
+                : new Denial.Unauthenticated(Problem.of(Problem.Kind.UNAUTHORIZED, hiddenMessage));
     }
 
     private Denial forbidden(Caller caller) {

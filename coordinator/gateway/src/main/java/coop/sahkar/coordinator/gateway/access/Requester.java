@@ -9,7 +9,10 @@ import coop.sahkar.proto.Problem;
  *
  * @param authentication the result of checking the API key, or its absence
  * @param visibility how much of the pool the caller may see
- * @param hasCertificate whether the caller presented a valid node certificate
+ * @param hasCertificate whether the caller presented the valid certificate of a node other than a
+ *     guest's worker
+ * @param guest whether the caller presented a guest's API key, or the certificate of a guest's
+ *     worker
  * @param directPlaintext whether the pool has neither TLS nor a public name, and no proxy forwarded
  *     the request
  * @param poolHasPublicName whether the coordinator runs with a public name
@@ -18,6 +21,7 @@ public record Requester(
         ApiKeyAuthenticator.Result authentication,
         PageVisibility visibility,
         boolean hasCertificate,
+        boolean guest,
         boolean directPlaintext,
         boolean poolHasPublicName) {
 

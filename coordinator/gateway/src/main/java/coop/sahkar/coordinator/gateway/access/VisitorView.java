@@ -3,8 +3,8 @@ package coop.sahkar.coordinator.gateway.access;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 
 /**
- * The values of {@code --public-visibility} at which a permitted caller without an API key gets a
- * response. Below {@code names}, every response has labels in place of names and addresses.
+ * The values of {@code --public-visibility} at which a permitted visitor or guest gets a response.
+ * Below {@code names}, every response has labels in place of names and addresses.
  */
 public enum VisitorView {
     LABELS("all but names"),
@@ -13,6 +13,11 @@ public enum VisitorView {
     LABELS_UNLESS_NONE_AND_KEY_REQUIRED(
             "all but names; nothing at `none` if the key is invalid or `anonymous` is off"),
     NAMES_ONLY("nothing below `names`"),
+    /** The service refuses a guest's request for more than the guest's own data. */
+    LABELS_UNLESS_NONE_OR_OWN(
+            "all but names; nothing at `none`; a guest's own account at any level"),
+    /** The interceptor refuses a guest's request for more than the guest's own data. */
+    NAMES_OR_OWN("nothing below `names`; a guest's own account at any level"),
     /** A coordinator that joins a pool without TLS has no credentials. */
     NAMES_OR_DIRECT("nothing below `names`, unless the caller connects directly without TLS");
 
@@ -36,7 +41,9 @@ public enum VisitorView {
             case LABELS_UNLESS_NONE_AND_PUBLIC ->
                     seesNothing && requester.poolHasPublicName() && !requester.hasCertificate();
             case LABELS_UNLESS_NONE_AND_KEY_REQUIRED -> seesNothing && requester.lacksValidKey();
+            case LABELS_UNLESS_NONE_OR_OWN -> seesNothing && !requester.guest();
             case NAMES_ONLY -> !seesNames;
+            case NAMES_OR_OWN -> !seesNames && !requester.guest();
             case NAMES_OR_DIRECT -> !seesNames && !requester.directPlaintext();
         };
     }

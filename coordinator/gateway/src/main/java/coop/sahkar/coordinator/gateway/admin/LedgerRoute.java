@@ -8,9 +8,12 @@ import coop.sahkar.coordinator.control.LedgerPages;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.GuestView;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.LedgerAccount;
@@ -22,6 +25,7 @@ import coop.sahkar.proto.v1.LedgerRequest;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.UnaryOperator;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
@@ -47,11 +51,21 @@ public final class LedgerRoute {
     private HttpResponse read(AdminRequest request) {
         PageVisibility visibility = visibilityRules.visibility(request.context());
         String account = request.context().queryParam("account");
-        if (account != null && visibility != PageVisibility.NAMES) {
-            return OpenAiErrors.response(
-                    Problem.of(
-                            Problem.Kind.UNAUTHORIZED,
-                            "The ledger is open to callers with an API key only."));
+        Optional<String> guest = Callers.guest(request.context()).map(GuestView::account);
+        boolean visible =
+                account == null
+                        ? visibility != PageVisibility.NOTHING
+                        : visibility == PageVisibility.NAMES || guest.equals(Optional.of(account));
+        if (!visible) {
+            return guest.isPresent()
+                    ? OpenAiErrors.forbidden(
+                            "This pool shows that only to its members; ?account=%s shows your account."
+                                    .formatted(guest.get()),
+                            "account")
+                    : OpenAiErrors.response(
+                            Problem.of(
+                                    Problem.Kind.UNAUTHORIZED,
+                                    "The ledger is open to callers with a member's API key only."));
         }
         if (account != null && !AccountName.isValid(account)) {
             throw new InvalidRequestException("account", "Invalid ledger account name.");
@@ -59,30 +73,32 @@ public final class LedgerRoute {
         PageRequest page = PageRequest.parse(request.context());
         boolean earnersOnly = "true".equals(request.context().queryParam("givers"));
         LedgerPart.Builder ledger = LedgerPart.newBuilder();
+        PoolState state = accounts.localState();
         new LedgerPages(
-                        accounts.localState(),
+                        state,
                         LedgerRequest.newBuilder()
                                 .setAccount(account == null ? "" : account)
                                 .setPostings(account != null)
                                 .build())
                 .forEach(ledger::mergeFrom);
-        return Json.response(
-                200, json(ledger, earnersOnly, page, name -> displayName(name, visibility)));
+        UnaryOperator<String> names =
+                recordName -> {
+                    String name = state.accounts().nameOf(recordName);
+                    return visibility == PageVisibility.NAMES || guest.equals(Optional.of(name))
+                            ? name
+                            : label(recordName);
+                };
+        return Json.response(200, json(ledger, earnersOnly, page, names));
     }
 
-    /**
-     * Returns an account's name as shown at the given visibility; names of workers and people may
-     * be hidden.
-     */
-    private String displayName(String account, PageVisibility visibility) {
+    private String label(String account) {
         if (account.startsWith(AccountName.WORKER_PREFIX)) {
             String worker = account.substring(AccountName.WORKER_PREFIX.length());
-            return AccountName.WORKER_PREFIX
-                    + visibilityRules.names().displayName(worker, visibility);
+            return AccountName.WORKER_PREFIX + visibilityRules.names().pseudonym(worker);
         }
         return account.equals(AccountName.COMMONS)
                 ? account
-                : visibilityRules.names().displayName(account, visibility);
+                : visibilityRules.names().pseudonym(account);
     }
 
     private ObjectNode json(

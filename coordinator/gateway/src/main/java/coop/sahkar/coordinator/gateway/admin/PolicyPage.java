@@ -14,6 +14,8 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
 import coop.sahkar.coordinator.state.DashboardState;
+import coop.sahkar.governance.GuestPolicy;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.governance.ledger.ActivityHistory;
@@ -21,6 +23,7 @@ import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -29,6 +32,9 @@ import tools.jackson.databind.node.ObjectNode;
  * usage.
  */
 public final class PolicyPage {
+    private static final String IN_BACKUPS =
+            "; longer in earlier backups, and in the Raft log until it is compacted";
+
     private final GatewayPool pool;
     private final AccessControl accessControl;
 
@@ -50,8 +56,8 @@ public final class PolicyPage {
                 .forEach(tier -> tiers.set(tier.name(), limits(tier, settings)));
         putLogging(page.putObject("logged"));
         putRetention(page.putArray("retained"), settings);
-        putStored(page.putArray("stored"));
-        putVisibility(page.putObject("seen_by"));
+        putStored(page.putArray("stored"), settings.access().guests());
+        putVisibility(page.putObject("seen_by"), settings.access().guests());
         putWithdrawal(page.putObject("withdrawal"), settings);
         putDecisions(page.putObject("decisions"), settings, Callers.visibility(context));
         return Json.response(200, page);
@@ -122,7 +128,8 @@ public final class PolicyPage {
         json.put("prompts", false);
         json.put("answers", false);
         json.put(
-                "words", "Logs name workers, sessions and failures, never prompts or completions.");
+                "words",
+                "Sahkar's logs name workers, sessions and failures, never prompts or completions. A donor can run a modified worker that stores or alters both; the pool cannot detect or prevent storing, and the times for workers below hold only for unmodified ones.");
     }
 
     private static void putRetention(ArrayNode list, PolicySettings settings) {
@@ -154,14 +161,40 @@ public final class PolicyPage {
                 .put("seconds", 0)
                 .put("words", "deleted when the generation ends");
         list.addObject()
-                .put("what", "numbers of requests and tokens of each account")
+                .put(
+                        "what",
+                        "numbers of requests and tokens of each account, or of each address without a key")
                 .put("where", "memory of the coordinators")
                 .put("seconds", 24 * 60 * 60);
     }
 
     /** Lists replicated data, which has no fixed lifetime. */
-    private static void putStored(ArrayNode list) {
-        putStored(list, "accounts' names, and the credits that they earn and spend", "permanently");
+    private static void putStored(ArrayNode list, GuestPolicy guests) {
+        putStored(
+                list,
+                "members' names, machines' ids, and the credits that each account earns and spends; a guest appears by account id, unless an older release created the account",
+                "permanently");
+        putStored(
+                list,
+                "a guest's name, keys and last active day, and a keyed hash of the network from which the guest signed up",
+                (guests.idleDays() == 0
+                                ? "until the account is deleted"
+                                : "until the account is deleted, or idle for %d days"
+                                        .formatted(guests.idleDays()))
+                        + IN_BACKUPS);
+        putStored(
+                list,
+                "blocked networks, with the reason",
+                "until the block expires or is lifted" + IN_BACKUPS);
+        putStored(
+                list,
+                "reports of responses: time, category, donors, and a keyed hash of the reporter, without text",
+                "%d days".formatted(TimeUnit.MILLISECONDS.toDays(Moderation.Report.LIFETIME_MILLIS))
+                        + IN_BACKUPS);
+        putStored(
+                list,
+                "each machine's name, address and owner",
+                "until the pool forgets the machine" + IN_BACKUPS);
         putStored(
                 list,
                 "each account's token count of the day",
@@ -184,17 +217,22 @@ public final class PolicyPage {
                 .put("words", retention);
     }
 
-    private static void putVisibility(ObjectNode json) {
+    private static void putVisibility(ObjectNode json, GuestPolicy guests) {
         json.put(
                 "coordinator",
                 "prompts and completions, on the coordinator that receives the request");
         json.put(
                 "workers",
                 "Every worker that serves a request can read its prompt and completion: the first one"
-                        + " as text, the others as token ids.");
+                        + " as text, the others as token ids or hidden states. Its donor can store and alter them.");
+        json.put(
+                "guests",
+                guests.needConsent()
+                        ? "Guests are strangers for whom no member vouches. Their workers serve visitors' and guests' requests without tools, and others only if served_by names @anyone or the guest. Set served_by to @members to keep a request from them."
+                        : "Guests are strangers for whom no member vouches. Their workers, if the pool has any, may serve every request. Set served_by to @members to keep a request from them.");
         json.put(
                 "address",
-                "only the coordinator that receives the request; workers see a pseudonym of the account");
+                "only the coordinators; workers see a pseudonym of the account, and the request's served_by list. A donor's address is also seen by members, and by workers that are neighbours in a route or share a download");
     }
 
     /**

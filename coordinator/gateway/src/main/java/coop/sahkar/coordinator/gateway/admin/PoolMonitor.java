@@ -124,8 +124,17 @@ public final class PoolMonitor implements AutoCloseable {
         return respondAsync(() -> freshSnapshot(visibility).json());
     }
 
-    /** {@code GET /status}: placement, missing layers, latencies and repairs. */
-    public HttpResponse status(PageVisibility visibility) {
+    /**
+     * {@code GET /status}: placement, missing layers, latencies and repairs.
+     *
+     * @param own the ids of a guest's workers
+     */
+    public HttpResponse status(PageVisibility visibility, Set<String> own) {
+        if (!own.isEmpty() && visibility != PageVisibility.NAMES) {
+            return respondAsync(() ->
+                    HttpData.wrap(
+                            Json.bytes(StatusFields.of(names.except(own).redact(pool.status())))));
+        }
         return respondAsync(() -> {
             PoolStatus current = pool.status();
             if (!current.equals(serializedStatus)) {
@@ -145,11 +154,14 @@ public final class PoolMonitor implements AutoCloseable {
     }
 
     /** {@code GET /v1/pool/machines}. */
-    HttpResponse machines(PageVisibility visibility, int first, int count, String search) {
+    HttpResponse machines(PageVisibility visibility, Set<String> own, PageRequest page) {
         return respondAsync(() ->
                 HttpData.wrap(
                         Json.bytes(
-                                freshSnapshot(visibility).machines().page(first, count, search))));
+                                freshSnapshot(visibility)
+                                        .machines()
+                                        .naming(own)
+                                        .page(page.first(), page.count(), page.search()))));
     }
 
     /** {@code GET /v1/pool/capacity}. */

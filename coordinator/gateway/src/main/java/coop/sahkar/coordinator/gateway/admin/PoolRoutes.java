@@ -39,7 +39,6 @@ public final class PoolRoutes {
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         }
-        return monitor.machines(
-                Callers.visibility(context), page.first(), page.count(), page.search());
+        return monitor.machines(Callers.visibility(context), Callers.guestWorkers(context), page);
     }
 }

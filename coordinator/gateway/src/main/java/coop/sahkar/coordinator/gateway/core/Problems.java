@@ -95,7 +95,7 @@ public final class Problems {
                             MarkedText.from(
                                     worker,
                                     message,
-                                    "Worker %s failed to compute the response. A request with an API key gets the cause.");
+                                    "Worker %s failed to compute the response. A member's request gets the cause.");
                 });
     }
 

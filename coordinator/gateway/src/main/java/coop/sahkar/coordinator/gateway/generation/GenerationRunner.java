@@ -287,7 +287,7 @@ public final class GenerationRunner implements AutoCloseable {
     }
 
     boolean showsNames(Caller caller) {
-        return caller.authenticated() || caller.node() || visitors == PageVisibility.NAMES;
+        return caller.isVouched() || caller.node() || visitors == PageVisibility.NAMES;
     }
 
     /**

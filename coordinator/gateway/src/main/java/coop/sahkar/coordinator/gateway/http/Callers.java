@@ -13,6 +13,8 @@ import io.netty.util.AttributeKey;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.function.Supplier;
 
 /** Stores a request's caller and visibility in its context, for HTTP and gRPC. */
 public final class Callers {
@@ -28,6 +30,9 @@ public final class Callers {
     private static final AttributeKey<PageVisibility> VISIBILITY =
             AttributeKey.valueOf(Callers.class, "VISIBILITY");
 
+    private static final AttributeKey<Supplier<GuestView>> GUEST =
+            AttributeKey.valueOf(Callers.class, "GUEST");
+
     private Callers() {}
 
     /** Returns how much a request's caller may see; nothing before an interceptor has run. */
@@ -37,6 +42,23 @@ public final class Callers {
 
     public static void setVisibility(ServiceRequestContext context, PageVisibility visibility) {
         context.setAttr(VISIBILITY, visibility);
+    }
+
+    /** Returns the view of the guest whose API key or worker's certificate a request carries. */
+    public static Optional<GuestView> guest(ServiceRequestContext context) {
+        return Optional.ofNullable(context.attr(GUEST)).map(Supplier::get);
+    }
+
+    /** Returns the ids of the workers that a request's caller owns as a guest. */
+    public static Set<String> guestWorkers(ServiceRequestContext context) {
+        return guest(context).map(GuestView::workers).orElse(Set.of());
+    }
+
+    /**
+     * Marks a request as a guest's. Most requests never need the view, so it is supplied lazily.
+     */
+    public static void setGuest(ServiceRequestContext context, Supplier<GuestView> view) {
+        context.setAttr(GUEST, view);
     }
 
     /** Marks the stored caller, if the request has one, as one of the pool's nodes. */

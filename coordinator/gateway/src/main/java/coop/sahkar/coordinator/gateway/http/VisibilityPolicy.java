@@ -6,8 +6,8 @@ import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 
 /**
- * Decides how much of the pool a caller may see. Callers with an API key see what members see; all
- * others see what the operator allows visitors.
+ * Decides how much of the pool a caller may see. Members, operators and services see names. Guests
+ * see what the operator allows visitors, and their own data ({@link Callers#guest}).
  */
 public record VisibilityPolicy(PageVisibility visitorVisibility, WorkerPseudonyms names) {
     /** Returns the visibility that the interceptor determined for a request. */
@@ -16,6 +16,6 @@ public record VisibilityPolicy(PageVisibility visitorVisibility, WorkerPseudonym
     }
 
     public PageVisibility visibility(Caller caller) {
-        return caller.authenticated() ? PageVisibility.NAMES : visitorVisibility;
+        return caller.isVouched() ? PageVisibility.NAMES : visitorVisibility;
     }
 }

@@ -1,8 +1,6 @@
 package coop.sahkar.coordinator.gateway.page;
 
-/**
- * How much of the pool an anonymous visitor may see. Callers with an API key see {@link #NAMES}.
- */
+/** How much of the pool visitors and guests may see. Members see {@link #NAMES}. */
 public enum PageVisibility {
     /** Nothing, not even the number of workers. */
     NOTHING,

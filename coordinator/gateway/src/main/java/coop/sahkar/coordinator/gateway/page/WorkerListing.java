@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.page;
 
+import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.LinkKinds;
 import coop.sahkar.proto.v1.PeerLatency;
@@ -14,8 +15,10 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.ToLongFunction;
 import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
 
 /** The sorted, paginated list of workers shown in the web UI. Not thread-safe. */
 public final class WorkerListing {
@@ -75,6 +78,27 @@ public final class WorkerListing {
                 status.getModelsCount() == 0
                         || status.getModelsList().stream()
                                 .anyMatch(model -> model.getMissingCount() > 0);
+    }
+
+    /** Returns this listing for a guest, who sees the names of these workers. */
+    public WorkerListing naming(Set<String> own) {
+        if (own.isEmpty()) {
+            return this;
+        }
+        Map<String, String> ownLabels =
+                status.getWorkersList().stream()
+                        .filter(worker -> own.contains(worker.getHello().getWorkerId()))
+                        .collect(
+                                Collectors.toMap(
+                                        worker -> worker.getHello().getWorkerId(), Outages::label));
+        WorkerListing listing =
+                new WorkerListing(
+                        status,
+                        displayNames,
+                        id -> ownLabels.containsKey(id) ? ownLabels.get(id) : labels.apply(id),
+                        sinceMillis);
+        listing.ordered = ordered();
+        return listing;
     }
 
     /** Sorts lazily, because sorting a large pool is slow. */

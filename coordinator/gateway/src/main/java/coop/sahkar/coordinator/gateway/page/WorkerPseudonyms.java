@@ -9,10 +9,12 @@ import coop.sahkar.proto.v1.ModelLayout;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RepairStatus;
+import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
@@ -26,6 +28,7 @@ public final class WorkerPseudonyms {
     private static final String FOR_MEMBERS = "members can see the reason";
 
     private final Supplier<HmacSecret> secret;
+    private final Set<String> own;
 
     /**
      * Creates pseudonyms keyed by a secret.
@@ -33,11 +36,24 @@ public final class WorkerPseudonyms {
      * @param secret supplies the pool's key; without it, names could be found by brute force
      */
     public WorkerPseudonyms(Supplier<HmacSecret> secret) {
+        this(secret, Set.of());
+    }
+
+    private WorkerPseudonyms(Supplier<HmacSecret> secret, Set<String> own) {
         this.secret = secret;
+        this.own = own;
+    }
+
+    /** Returns the pseudonyms for a guest, to whom the guest's own workers keep their names. */
+    public WorkerPseudonyms except(Set<String> ownWorkers) {
+        return new WorkerPseudonyms(secret, ownWorkers);
     }
 
     /** Returns a worker's pseudonym: eight hexadecimal digits. */
     public String pseudonym(String workerId) {
+        if (own.contains(workerId)) {
+            return workerId;
+        }
         byte[] hash = secret.get().newMac().doFinal(workerId.getBytes(StandardCharsets.UTF_8));
         return HexFormat.of().formatHex(hash, 0, PSEUDONYM_BYTES);
     }
@@ -100,30 +116,7 @@ public final class WorkerPseudonyms {
     /** Returns the status without worker names, addresses, or messages that may contain them. */
     public PoolStatus redact(PoolStatus status) {
         PoolStatus.Builder redacted = status.toBuilder().clearCoordinators();
-        for (WorkerStatus.Builder worker : redacted.getWorkersBuilderList()) {
-            var hello = worker.getHelloBuilder();
-            hello.setWorkerId(pseudonym(hello.getWorkerId()))
-                    .clearEndpoint()
-                    .clearOwner()
-                    .clearName();
-            worker.clearTerms()
-                    .clearStoredBytes()
-                    .setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
-            if (!worker.getChecks().getDispute().isEmpty()) {
-                worker.getChecksBuilder().setDispute(FOR_MEMBERS);
-            }
-            worker.getLatenciesBuilderList()
-                    .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
-            worker.getShardsBuilderList()
-                    .forEach(shard ->
-                            shard.clearFailure().clearDraftProblem().clearProjectorProblem());
-            for (var shard : worker.getAssignedBuilderList()) {
-                shard.clearSources();
-                if (shard.hasDraft()) {
-                    shard.getDraftBuilder().clearSources();
-                }
-            }
-        }
+        redacted.getWorkersBuilderList().forEach(this::redact);
         for (RepairStatus.Builder repair : redacted.getRepairsBuilder().getLastBuilderList()) {
             var lost = repair.getLostWorkersList().stream().map(this::pseudonym).toList();
             repair.clearLostWorkers().addAllLostWorkers(lost).clearCause();
@@ -132,5 +125,48 @@ public final class WorkerPseudonyms {
                 .addAllModels(status.getModelsList().stream().map(this::redact).toList());
         redacted.getAuditsBuilder().clearLastOpen();
         return redacted.build();
+    }
+
+    /** Returns the viewer's own workers, without what they know about others. */
+    public List<WorkerStatus> ownWorkers(PoolStatus status) {
+        return status.getWorkersList().stream()
+                .filter(worker -> own.contains(worker.getHello().getWorkerId()))
+                .map(worker -> redact(worker.toBuilder()).build())
+                .toList();
+    }
+
+    private WorkerStatus.Builder redact(WorkerStatus.Builder worker) {
+        worker.getLatenciesBuilderList()
+                .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
+        for (var shard : worker.getAssignedBuilderList()) {
+            shard.clearSources();
+            if (shard.hasDraft()) {
+                shard.getDraftBuilder().clearSources();
+            }
+        }
+        var hello = worker.getHelloBuilder();
+        if (own.contains(hello.getWorkerId())) {
+            return worker;
+        }
+        hello.setWorkerId(pseudonym(hello.getWorkerId())).clearEndpoint().clearOwner().clearName();
+        worker.clearTerms()
+                .clearStoredBytes()
+                .setExcluded(worker.getExcluded().isEmpty() ? "" : FOR_MEMBERS);
+        if (!worker.getChecks().getDispute().isEmpty()) {
+            worker.getChecksBuilder().setDispute(FOR_MEMBERS);
+        }
+        Stream.concat(
+                        worker.getShardsBuilderList().stream(),
+                        worker.getPrefetchesBuilderList().stream())
+                .forEach(WorkerPseudonyms::clearReports);
+        return worker;
+    }
+
+    /** A worker's own words may hold any name, address or path. */
+    private static void clearReports(ShardReport.Builder shard) {
+        shard.clearFailure().clearDraftProblem().clearProjectorProblem();
+        if (shard.hasLoadTest()) {
+            shard.getLoadTestBuilder().clearFailure();
+        }
     }
 }

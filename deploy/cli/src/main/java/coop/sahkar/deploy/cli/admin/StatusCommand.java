@@ -39,7 +39,8 @@ public final class StatusCommand extends Subcommand {
     public Integer call() {
         PoolStatus status = new MemberAccess(pool, key.value()).status();
         if (status.getAnonymized()) {
-            note("This pool hides details from callers without a valid API key (SAHKAR_API_KEY).");
+            note(
+                    "This pool hides details of others' machines from callers without a member's API key (SAHKAR_API_KEY).");
         }
         output.print(
                 out(),

@@ -266,7 +266,8 @@ final class PublicAddressCheck {
     private void checkGateways(PublicAddress name, List<String> gateways, boolean nameReached)
             throws InterruptedException {
         if (gateways.isEmpty()) {
-            notes.add("Not checked: the addresses that workers are given, which needs an API key.");
+            notes.add(
+                    "Not checked: the addresses that workers are given, which needs a member's API key.");
             return;
         }
         int before = findings.size();
