@@ -12,20 +12,28 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
+import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.SignupRules;
+import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.member.DeviceKey;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.GuestPolicy;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ProjectorProfile;
@@ -40,7 +48,9 @@ import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
+import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -498,6 +508,76 @@ class ReleasedDataIT {
                                     "{\"at\":1798913330,\"what\":\"joined\",\"machines\":[\"fb0a23d1\"]"));
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
         });
+    }
+
+    @Test
+    void format14KeepsItsMeasuresAndItsRecordVerifiesAfterGuestsExpire() throws IOException {
+        Path backup = Path.of("src/test/resources/released/14/backup").toAbsolutePath();
+        AccountRegistry stored = PoolBackup.read(Files.readAllBytes(backup)).accounts();
+        assertThat(stored.access().guests()).isEqualTo(new GuestPolicy(true, 100_000_000, 90));
+        assertThat(stored.access().profile().terms()).isEqualTo("Be kind.");
+        assertThat(stored.findByName("farid").orElseThrow().suspension()).isEqualTo("spam");
+        assertThat(stored.moderation().notice()).isEqualTo("Welcome.");
+        assertThat(stored.moderation().lockdown().reason()).isEqualTo("a raid");
+        assertThat(stored.moderation().blocks().values())
+                .map(Moderation.AddressBlock::network)
+                .containsExactlyInAnyOrder("", "198.51.100.0/24");
+        assertThat(stored.moderation().reports())
+                .singleElement()
+                .extracting(Moderation.Report::donors)
+                .isEqualTo(List.of(stored.findByName("dev").orElseThrow().recordName()));
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withLog((address, log) -> {
+            await().until(() -> log.state().accounts().findByName("farid").isEmpty());
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+            assertThat(runAsOperator(address, "record"))
+                    .contains("for being idle")
+                    .doesNotContain("farid", "gone");
+        });
+    }
+
+    /** Only format 3 has a guest with a machine. */
+    @ParameterizedTest
+    @ValueSource(strings = {"0f394533/backup", "3/tls-backup"})
+    void anUpgradedPoolRoutesAsBeforeAndKeepsItsGuests(String backup) throws IOException {
+        PoolState stored =
+                PoolBackup.read(Files.readAllBytes(Path.of("src/test/resources/released", backup)));
+        PoolState state = stored;
+        List<Command> upgrade = new ArrayList<>();
+        stored.cluster()
+                .coordinators()
+                .keySet()
+                .forEach(id ->
+                        upgrade.add(
+                                new Command.AnnounceCoordinator(
+                                        new CoordinatorRecord(
+                                                id, "", FeatureLevel.SUPPORTED, ""))));
+        upgrade.add(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("alpha", "", FeatureLevel.SUPPORTED, "")));
+        upgrade.add(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
+        upgrade.add(new Command.ExpireGuests(LATER.toEpochMilli()));
+        upgrade.add(new Command.ExpireGuests(LATER.plus(Duration.ofDays(365)).toEpochMilli()));
+        for (Command command : upgrade) {
+            Outcome outcome =
+                    Transition.apply(
+                            state,
+                            new LoggedCommand(
+                                    new CommandId(94, upgrade.indexOf(command)), command));
+            assertThat(outcome.refusal()).isNull();
+            state = outcome.state();
+        }
+
+        WorkerStandings standings = new WorkerStandings(state);
+        assertThat(state.workers().keySet())
+                .isNotEmpty()
+                .allMatch(id -> standings.allows(List.of(), id));
+        assertThat(state.accounts().access()).isEqualTo(stored.accounts().access());
+        assertThat(state.accounts().access().guests()).isEqualTo(GuestPolicy.NONE);
+        assertThat(state.accounts().accounts().keySet())
+                .isEqualTo(stored.accounts().accounts().keySet());
+        assertThat(state.ledger()).isEqualTo(stored.ledger());
     }
 
     @Test

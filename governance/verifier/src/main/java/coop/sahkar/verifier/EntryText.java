@@ -133,7 +133,7 @@ public final class EntryText {
             case "revoke_key" -> "revoked the API key {key} of {subject}";
             case "create_account" -> "created the {role} account {subject}";
             case "change_tier" -> "moved {subject} from tier {before} to {value}";
-            case "appoint" -> "made {subject} an operator";
+
             case "recall" -> "took the operator role from {subject}";
             case "add_coordinator" -> "added coordinator {subject}";
             case "remove_coordinator" -> "removed coordinator {subject}";
@@ -141,6 +141,36 @@ public final class EntryText {
                     "restored a backup; entries written after that backup are lost";
             case "claim_credits" -> "claimed the earlier credits of worker {subject}";
             case "overturn" -> "overturned entry {subject}";
+            case "appoint" -> "made {subject} an operator";
+            default -> moderationTemplate(entry);
+        };
+    }
+
+    private static String moderationTemplate(LogEntry entry) {
+        String accounts =
+                entry.has("accounts") && entry.texts("accounts").size() > 1
+                        ? "{subject} accounts"
+                        : "the account {subject}";
+        String block =
+                entry.has("blocked_until")
+                        ? ", and blocked sign-up from the same network until {blocked_until}"
+                        : "";
+        return switch (entry.event()) {
+            case "suspend" -> "suspended " + accounts + block;
+            case "reinstate" -> "reinstated " + accounts;
+            case "admit_account" -> "admitted " + accounts + " to membership";
+            case "delete_account" -> "deleted " + accounts + block;
+            case "expire_accounts" -> "deleted " + accounts + " for being idle";
+            case "block_address" -> "blocked a network as {subject} until {expires_at}";
+            case "unblock_address" -> "lifted the address block {subject}";
+            case "notice" ->
+                    entry.has("value") ? "set the notice \"{value}\"" : "removed the notice";
+            case "lockdown" ->
+                    "started a lockdown of "
+                            + (entry.number("since") == 0
+                                    ? "all guests"
+                                    : "the guests who joined since {since}");
+            case "end_lockdown" -> "ended the lockdown";
             default -> "performed {action} {subject}";
         };
     }
@@ -156,7 +186,8 @@ public final class EntryText {
                             .map(change -> change.getKey() + "=" + change.getValue())
                             .collect(Collectors.joining(", "));
             case "overrides", "issuers" -> String.join(", ", entry.texts(field));
-            case "effective_at", "expires_at" -> HumanFormat.timestamp(entry.number(field));
+            case "effective_at", "expires_at", "blocked_until", "since" ->
+                    HumanFormat.timestamp(entry.number(field));
             case "yes", "no", "members", "uses", "sources_added", "sources_removed", "min_stages" ->
                     Long.toString(entry.number(field));
             case "earned" ->

@@ -145,7 +145,8 @@ public class TransitionPropertyTest {
         }
         assertThat(Command.class.getPermittedSubclasses())
                 .filteredOn(type -> !accepted.contains(type))
-                .isEmpty();
+                .as("ModerationPropertyTest has those")
+                .containsExactly(Command.OfModeration.class);
     }
 
     /** Returns random commands, encoded as log entries. */

@@ -18,6 +18,8 @@ import coop.sahkar.coordinator.state.TestDevice;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.ManageAccounts;
+import coop.sahkar.coordinator.state.command.Command.ManageAccounts.Kind;
 import coop.sahkar.coordinator.state.command.Command.PublishModel.Naming;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.command.SignUpFixture;
@@ -25,6 +27,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
+import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -79,7 +82,7 @@ class RecordEntryTest {
 
     @Test
     void entriesKeepTheirBytes() throws IOException {
-        writeHistory(FeatureLevel.MEMBER_RIGHTS);
+        writeWholeHistory();
 
         assertThat(String.join("\n", entries()) + "\n").isEqualTo(Files.readString(PINNED));
     }
@@ -110,7 +113,7 @@ class RecordEntryTest {
 
     @Test
     void everyCommandIsRecordedOrListedWithAReason() throws IOException {
-        writeHistory(FeatureLevel.MEMBER_RIGHTS);
+        writeWholeHistory();
         String section = docs().split("### Unrecorded commands", -1)[1].split("\n#", -1)[0];
         List<String> listed =
                 Pattern.compile("(?m)^\\| `(\\w+)` \\| \\w.+ \\|$")
@@ -119,17 +122,29 @@ class RecordEntryTest {
                         .map(row -> row.group(1))
                         .toList();
 
-        assertThat(Stream.of(Command.class.getPermittedSubclasses()).map(Class::getSimpleName))
+        assertThat(
+                        Stream.of(Command.class, Command.OfModeration.class)
+                                .flatMap(type -> Stream.of(type.getPermittedSubclasses()))
+                                .filter(Class::isRecord)
+                                .map(Class::getSimpleName))
                 .filteredOn(name -> !recordedCommands.contains(name))
                 .containsExactlyInAnyOrderElementsOf(listed);
     }
 
     @Test
     void entriesHoldNoSecretsOrAddresses() {
-        writeHistory(FeatureLevel.MEMBER_RIGHTS);
+        writeWholeHistory();
 
         assertThat(String.join("\n", entries()))
-                .doesNotContain("password", ".test", hash("token"), hash("link"), hash("api key"));
+                .doesNotContain(
+                        "wombat",
+                        "192.0.2",
+                        hash("network"),
+                        "password",
+                        ".test",
+                        hash("token"),
+                        hash("link"),
+                        hash("api key"));
     }
 
     /** The release before level 18 computes this root for the same commands. */
@@ -218,6 +233,42 @@ class RecordEntryTest {
         if (level >= FeatureLevel.MEMBER_RIGHTS) {
             act(new Command.ChangeDefaults(model("tiny", 2).id(), "top_k=20 file=on"));
         }
+    }
+
+    private void writeWholeHistory() {
+        writeHistory(FeatureLevel.MEMBER_RIGHTS);
+        apply(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "c1.test:1", FeatureLevel.GUESTS, "")));
+        apply(new Command.RaiseLevel(FeatureLevel.GUESTS));
+        act(new Command.SetAccess(state.accounts().access().withOpenSignup(true).readyForGuests()));
+        for (String id : List.of("g1", "g2", "g3")) {
+            apply(
+                    new Command.SignUp(
+                            "",
+                            id,
+                            id.equals("g1") ? "esha" : "wombat-" + id,
+                            id,
+                            hash(id),
+                            now,
+                            Optional.empty(),
+                            hash("network"),
+                            hash("code")));
+        }
+        act(new ManageAccounts(Kind.SUSPEND, List.of("g1", "g2"), "spam", now + 9, now));
+        act(new ManageAccounts(Kind.REINSTATE, List.of("g1"), "", 0, now));
+        act(new ManageAccounts(Kind.ADMIT, List.of("g1"), "", 0, now));
+        act(new ManageAccounts(Kind.DELETE, List.of("g2"), "", 0, now));
+        Moderation.AddressBlock block =
+                new Moderation.AddressBlock(
+                        hash("network"), 24, "192.0.2.0/24", "a flood", now, now + 9);
+        act(new Command.BlockAddress(block));
+        act(new Command.UnblockAddress(block.id()));
+        act(new Command.SetNotice("<b> \u0938"));
+        act(new Command.SetLockdown(new Moderation.Lockdown(now, "a raid")));
+        act(new Command.SetLockdown(Moderation.Lockdown.NONE));
+        now += Duration.ofDays(91).toMillis();
+        apply(new Command.ExpireGuests(now));
     }
 
     private void accounts() {
