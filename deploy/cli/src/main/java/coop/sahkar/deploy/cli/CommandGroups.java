@@ -5,6 +5,9 @@ import static java.util.Map.entry;
 import coop.sahkar.deploy.cli.admin.IdentityCommand;
 import coop.sahkar.deploy.cli.admin.KeysCommand;
 import coop.sahkar.deploy.cli.admin.LedgerCommand;
+import coop.sahkar.deploy.cli.admin.LockdownCommand;
+import coop.sahkar.deploy.cli.admin.NoticeCommand;
+import coop.sahkar.deploy.cli.admin.PeopleCommand;
 import coop.sahkar.deploy.cli.admin.PolicyCommand;
 import coop.sahkar.deploy.cli.admin.RecordCommand;
 import coop.sahkar.deploy.cli.admin.StatusCommand;
@@ -79,6 +82,9 @@ final class CommandGroups {
                                     entry("coordinator", PROVIDED),
                                     entry("publish", PublishCommand.class),
                                     entry("invite", InviteCommand.class),
+                                    entry("people", PeopleCommand.class),
+                                    entry("notice", NoticeCommand.class),
+                                    entry("lockdown", LockdownCommand.class),
                                     entry("status", StatusCommand.class),
                                     entry("doctor", DoctorCommand.class),
                                     entry("workers", WorkersCommand.class),

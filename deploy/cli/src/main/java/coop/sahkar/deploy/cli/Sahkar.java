@@ -90,13 +90,24 @@ public final class Sahkar implements Runnable {
             return failure.exitCode();
         }
         try {
-            return command.execute(args);
+            return command.execute(escapeServedBy(args));
         } catch (Error error) { // picocli passes only exceptions to the handler.
             if (error instanceof OutOfMemoryError) {
                 WatchdogLink.requestRestart(Event.OUT_OF_MEMORY);
             }
             return handler.report(error, command.getErr());
         }
+    }
+
+    /** Keeps picocli from reading {@code --served-by @members} as the name of an argument file. */
+    private static String[] escapeServedBy(String[] args) {
+        String[] escaped = args.clone();
+        for (int i = 1; i < args.length; i++) {
+            if (args[i - 1].equals("--served-by") && args[i].matches("@(members|anyone)(,.*)?")) {
+                escaped[i] = "@" + args[i];
+            }
+        }
+        return escaped;
     }
 
     /**

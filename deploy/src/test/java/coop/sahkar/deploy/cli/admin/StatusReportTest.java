@@ -8,6 +8,7 @@ import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 class StatusReportTest {
@@ -19,7 +20,7 @@ class StatusReportTest {
                         .addWorkers(worker("w2", head().setDraftProblem("it needs 1.0 GiB more")))
                         .addWorkers(worker("w3", head()))
                         .build();
-        assertThat(StatusReport.details(status).lines())
+        assertThat(StatusReport.details(status, Set.of()).lines())
                 .anyMatch(line -> line.matches("w1 .* large .* serving, draft model small"))
                 .anyMatch(line -> line.matches("w2 .* large .* serving"))
                 .contains("w2 has no draft model for large: it needs 1.0 GiB more")
@@ -34,7 +35,9 @@ class StatusReportTest {
                         .setHello(WorkerHello.newBuilder().setMemoryBytes(4L << 30))
                         .setCardBytes(8L << 30)
                         .build();
-        assertThat(StatusReport.details(PoolStatus.newBuilder().addWorkers(worker).build()))
+        assertThat(
+                        StatusReport.details(
+                                PoolStatus.newBuilder().addWorkers(worker).build(), Set.of()))
                 .contains("12.0 GiB");
     }
 
@@ -47,7 +50,10 @@ class StatusReportTest {
                         .build();
         PoolStatus status =
                 PoolStatus.newBuilder().addWorkers(old).addWorkers(worker("new", head())).build();
-        assertThat(StatusReport.details(status).lines().filter(line -> line.contains("lacks")))
+        assertThat(
+                        StatusReport.details(status, Set.of())
+                                .lines()
+                                .filter(line -> line.contains("lacks")))
                 .containsExactly("old lacks support for extended samplers; upgrade it");
     }
 

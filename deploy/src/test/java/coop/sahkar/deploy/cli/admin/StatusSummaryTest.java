@@ -23,7 +23,9 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -43,7 +45,7 @@ class StatusSummaryTest {
 
     @Test
     void aSmallPoolIsShownInFull() {
-        assertThat(StatusSummary.of(pool.build()))
+        assertThat(StatusSummary.of(pool.build(), Set.of()))
                 .isEqualTo(
                         """
                         coordinator alpha (1.0), leader alpha
@@ -58,6 +60,20 @@ class StatusSummaryTest {
 
                         Run 'sahkar status -v' for details.
                         """);
+    }
+
+    @Test
+    void guestsMachinesAndTheModelsThatNeedThemAreMarked() {
+        pool.getWorkersBuilder(1).setGuest(true);
+        Set<String> needAnyone = Set.of("tiny@1");
+        assertThat(
+                        List.of(
+                                StatusSummary.of(pool.build(), needAnyone),
+                                StatusReport.details(pool.build(), needAnyone)))
+                .allSatisfy(text ->
+                        assertThat(text)
+                                .contains("w2 [guest]", "ready, needs @anyone")
+                                .doesNotContain("w1 [guest]"));
     }
 
     @Test
@@ -77,7 +93,7 @@ class StatusSummaryTest {
                         .setModelId("broken@1")
                         .setExplanation("y".repeat(200) + " word".repeat(200)));
 
-        assertThat(StatusSummary.of(pool.build()).lines())
+        assertThat(StatusSummary.of(pool.build(), Set.of()).lines())
                 .hasSizeLessThanOrEqualTo(30)
                 .allMatch(line -> line.length() <= 80)
                 .anyMatch(line -> line.matches("x+\\.\\.\\.x+-bad .* failed"))
@@ -92,7 +108,9 @@ class StatusSummaryTest {
         pool.setRepairs(
                 RepairsStatus.newBuilder().addLast(RepairStatus.newBuilder().setCause(RAW)));
         pool.setAudits(AuditsStatus.newBuilder().setOpen(1).setLastOpen(RAW));
-        assertThat(StatusSummary.of(pool.build()) + StatusReport.details(pool.build()))
+        assertThat(
+                        StatusSummary.of(pool.build(), Set.of())
+                                + StatusReport.details(pool.build(), Set.of()))
                 .contains("w1: the connection failed\n")
                 .doesNotContain("UNAVAILABLE", "io exception", "Pipeline");
     }
@@ -122,7 +140,7 @@ class StatusSummaryTest {
                     .contains("w1:7400")
                     .isEqualTo(InProcessCli.run(settings, "status", "--json").out());
             assertThat(InProcessCli.run(settings, "status").out())
-                    .isEqualTo(StatusSummary.of(pool.build()));
+                    .isEqualTo(StatusSummary.of(pool.build(), Set.of()));
         } finally {
             server.shutdownNow();
         }
@@ -155,7 +173,7 @@ class StatusSummaryTest {
                 .setState("responses")
                 .setMaxWaitMillis(720_000);
 
-        assertThat(StatusSummary.of(pool.build()))
+        assertThat(StatusSummary.of(pool.build(), Set.of()))
                 .containsIgnoringWhitespaces(
                         "tiny: Moving to a longer context: waiting for running responses to end (at most 12 minutes more).");
     }

@@ -35,6 +35,12 @@ class WorkerConsoleTest {
                         "That is slower, unless they find a direct link; --advertise and a forwarded port allow direct connections");
     }
 
+    @Test
+    void aNoticeIsPrintedOnceAndCannotControlTheTerminal() {
+        List.of("", "Restart\033[2J", "Restart\033[2J", "").forEach(console::showAnnouncement);
+        assertThat(lines).containsExactly("Notice from the pool: Restart\\u001b[2J");
+    }
+
     private static WorkerDescriptor self(String endpoint) {
         return new WorkerDescriptor("w", endpoint, "1.0", "", 1, 1, 1, RelayMode.AUTO, "");
     }

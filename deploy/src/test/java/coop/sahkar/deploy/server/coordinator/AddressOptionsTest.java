@@ -146,6 +146,30 @@ class AddressOptionsTest {
                 .contains("without limits", "anonymous=off");
     }
 
+    @Test
+    void aPoolThatWasOpenedWithLimitsIsNotWarnedAbout() {
+        assertThat(warning(AccessPolicy.OPEN, "--public", "pool.example")).isEmpty();
+        assertThat(warning(AccessPolicy.DEFAULT.withOpenSignup(true), "--public", "pool.example"))
+                .isPresent();
+    }
+
+    @Test
+    void theBannerOfAClosedPoolNamesTheSwitchThatOpensIt() {
+        Banner banner =
+                new Banner(
+                        "c",
+                        options("--public", "pool.example").resolve(folder),
+                        AccessPolicy.PUBLIC,
+                        folder);
+        assertThat(
+                        banner.publicLines(
+                                new PublicAddress("pool.example", 443),
+                                Optional.empty(),
+                                true,
+                                true))
+                .anyMatch(line -> line.endsWith("sahkar policy set signup.open=on"));
+    }
+
     private Optional<String> warning(AccessPolicy access, String... arguments) {
         return new Banner("c", options(arguments).resolve(folder), access, folder)
                 .openPoolWarning();

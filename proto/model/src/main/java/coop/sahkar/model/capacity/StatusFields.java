@@ -55,6 +55,7 @@ public final class StatusFields {
         fields.put("threads", hello.getThreads());
         fields.put("owner", hello.getOwner());
         fields.put("owner_verified", worker.getOwnerVerified());
+        fields.put("guest", worker.getGuest());
         fields.put("present", worker.getPresent());
         fields.put("leaving", worker.getLeaving());
         fields.put("unsteady", worker.getUnsteady());

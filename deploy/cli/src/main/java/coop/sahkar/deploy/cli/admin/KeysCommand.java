@@ -7,6 +7,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
+import coop.sahkar.deploy.cli.member.PoolWarnings;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
@@ -41,6 +42,7 @@ import picocli.CommandLine.Parameters;
             "  sahkar keys create --account asha --role operator",
             "  sahkar keys create --account website --role service --tier member",
             "  sahkar keys create --served-by asha,bela       served only by their workers",
+            "  sahkar keys create --served-by @members        never served by guests' workers",
             "  sahkar keys list",
             "  sahkar keys revoke key-0f3a6c1d2b4e5f60",
             "",
@@ -103,7 +105,7 @@ public final class KeysCommand extends Subcommand {
             names = "--served-by",
             paramLabel = "ACCOUNTS",
             description =
-                    "create: only the workers of these accounts, separated by commas, serve the key's requests. The coordinator still sees the text.")
+                    "create: only the workers of these accounts, separated by commas, serve the key's requests; @members means all members' workers, and @anyone guests' too. The coordinator still sees the text.")
     private @Nullable String servedBy;
 
     @Mixin private OutputOption output = new OutputOption();
@@ -150,8 +152,10 @@ public final class KeysCommand extends Subcommand {
                         .formatted(key.getId(), key.getAccount(), key.getRole(), key.getTier()));
         if (key.getServedByCount() > 0) {
             note(
-                    "Only the workers of %s serve its requests."
-                            .formatted(String.join(", ", key.getServedByList())));
+                    key.getServedByList().contains("@anyone")
+                            ? PoolWarnings.GUESTS_SERVE
+                            : "Only the workers of %s serve its requests."
+                                    .formatted(String.join(", ", key.getServedByList())));
         }
         return ExitCode.OK;
     }
@@ -192,7 +196,7 @@ public final class KeysCommand extends Subcommand {
                         key.getRevokedAtMillis() == 0 ? "active" : "revoked",
                         key.getLabel(),
                         key.getServedByCount() == 0
-                                ? "any"
+                                ? "default"
                                 : String.join(",", key.getServedByList()),
                         key.getCreatedBy().isEmpty() ? "unknown" : key.getCreatedBy()));
         return table;

@@ -19,7 +19,6 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -32,7 +31,7 @@ import picocli.CommandLine.Parameters;
             "Show or change the pool's policy: access, limits and prices.",
             "",
             OperatorOptions.AUTH_HELP,
-            "Showing the policy needs no key. Changes take effect on every coordinator immediately.",
+            "Showing the policy needs no key. Changes take effect on every coordinator immediately. 'set' prints the settings that changed, or with --json all of them.",
             "",
             "A limit of 0 means unlimited. A tier is created by its first setting and deleted with tiers.NAME=none.",
             "A new ledger price applies only to later postings.",
@@ -43,6 +42,7 @@ import picocli.CommandLine.Parameters;
             "Examples:",
             "  sahkar policy",
             "  sahkar policy set anonymous=off",
+            "  sahkar policy set signup.open=on",
             "  sahkar policy set tiers.anonymous.requests_per_minute=20",
             "  sahkar policy set tiers.gold.tokens_per_day=2000000 tiers.gold.concurrent_sessions=8",
             "  sahkar policy set ledger.answer_price_micros=20 ledger.most_weight=256",
@@ -92,26 +92,40 @@ public final class PolicyCommand extends Subcommand {
 
     @Override
     public Integer call() {
-        PolicyReply reply =
-                switch (action) {
-                    case SHOW ->
-                            operator.call(
-                                    stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance()));
-                    case SET -> {
-                        SetPolicyRequest request = buildRequest();
-                        yield operator.call(stub -> stub.setPolicy(request));
-                    }
-                };
+        SetPolicyRequest request = action == Action.SET ? buildRequest() : null;
+        Map<String, String> before =
+                values(
+                        operator.call(
+                                stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance())));
+        if (request == null) {
+            output.print(out(), () -> before, () -> describeChanges(Map.of(), before));
+        } else {
+            Map<String, String> after = values(operator.call(stub -> stub.setPolicy(request)));
+            output.print(out(), () -> after, () -> describeChanges(before, after));
+        }
+        return ExitCode.OK;
+    }
+
+    private static Map<String, String> values(PolicyReply reply) {
         Map<String, String> values = new LinkedHashMap<>();
         reply.getSettingsList().forEach(entry -> values.put(entry.getName(), entry.getValue()));
-        output.print(
-                out(),
-                () -> values,
-                () ->
-                        values.entrySet().stream()
-                                .map(entry -> entry.getKey() + "=" + entry.getValue())
-                                .collect(Collectors.joining("\n")));
-        return ExitCode.OK;
+        return values;
+    }
+
+    /** Lists the settings that differ, in the format that {@code --file} reads. */
+    private static String describeChanges(Map<String, String> before, Map<String, String> after) {
+        List<String> lines = new ArrayList<>();
+        after.forEach((name, value) -> {
+            if (!value.equals(before.get(name))) {
+                lines.add(name + "=" + value);
+            }
+        });
+        before.keySet().stream()
+                .filter(name -> !after.containsKey(name))
+                .forEach(name -> lines.add("# removed: " + name));
+        return lines.isEmpty()
+                ? "# Nothing changed: the policy has these values already."
+                : String.join("\n", lines);
     }
 
     private SetPolicyRequest buildRequest() {

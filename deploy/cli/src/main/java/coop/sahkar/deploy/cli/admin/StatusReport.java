@@ -33,6 +33,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.ToLongFunction;
 import java.util.function.UnaryOperator;
@@ -50,7 +51,11 @@ public final class StatusReport {
 
     private StatusReport() {}
 
-    static String details(PoolStatus status) {
+    /**
+     * Formats the status; {@code needAnyone} has the ids of the models that only guests' workers
+     * complete.
+     */
+    static String details(PoolStatus status, Set<String> needAnyone) {
         String leader = status.getLeaderId().isEmpty() ? "electing" : status.getLeaderId();
         StringBuilder text = new StringBuilder();
         text.append(
@@ -63,7 +68,7 @@ public final class StatusReport {
                                 status.getRunning(),
                                 status.getWaiting()));
         text.append('\n').append(workers(status));
-        text.append('\n').append(models(status));
+        text.append('\n').append(models(status, needAnyone));
         text.append(prefixCache(status)).append(links(status)).append(repairs(status));
         text.append(relay(status.getRelay())).append(audits(status));
         return text.toString();
@@ -273,9 +278,10 @@ public final class StatusReport {
         WorkerStatus worker = row.worker();
         var hello = worker.getHello();
         table.row(
-                hello.getName().isEmpty()
-                        ? hello.getWorkerId()
-                        : "%s (%s)".formatted(hello.getName(), hello.getWorkerId()),
+                (hello.getName().isEmpty()
+                                ? hello.getWorkerId()
+                                : "%s (%s)".formatted(hello.getName(), hello.getWorkerId()))
+                        + guestMark(worker),
                 hello.getEndpoint(),
                 ByteSizes.format(PoolCapacity.lentBytes(worker)),
                 hello.getThreads(),
@@ -286,6 +292,10 @@ public final class StatusReport {
                 row.layers(),
                 row.state()
                         + (row.draftModel().isEmpty() ? "" : ", draft model " + row.draftModel()));
+    }
+
+    static String guestMark(WorkerStatus worker) {
+        return worker.getGuest() ? " [guest]" : "";
     }
 
     private static String workerState(WorkerStatus worker, String state) {
@@ -319,18 +329,18 @@ public final class StatusReport {
                 : HumanFormat.duration(worker.getSilentMillis()) + " ago";
     }
 
-    private static String models(PoolStatus status) {
+    private static String models(PoolStatus status, Set<String> needAnyone) {
         if (status.getModelsCount() == 0) {
             return NO_MODELS;
         }
         List<String> problems = modelProblems(status);
         problems.addAll(moves(status));
         problems.addAll(layouts(status));
-        return modelTable(status.getModelsList())
+        return modelTable(status.getModelsList(), needAnyone)
                 + (problems.isEmpty() ? "" : "\n" + lines(problems));
     }
 
-    static Table modelTable(List<ModelCoverage> models) {
+    static Table modelTable(List<ModelCoverage> models, Set<String> needAnyone) {
         Table table = new Table("MODEL", "LAYERS", "MISSING", "STATE");
         for (ModelCoverage model : models) {
 
@@ -339,7 +349,8 @@ public final class StatusReport {
                     label(model.getModelId(), model.getNameIsTaken()),
                     model.getBlockCount(),
                     layers(model.getMissingList()),
-                    isReady(model) ? "ready" : pendingState(model).orElse(notReady));
+                    (isReady(model) ? "ready" : pendingState(model).orElse(notReady))
+                            + (needAnyone.contains(model.getModelId()) ? ", needs @anyone" : ""));
         }
         return table;
     }

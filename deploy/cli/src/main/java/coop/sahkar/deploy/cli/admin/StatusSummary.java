@@ -13,6 +13,7 @@ import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Set;
 
 /**
  * Formats a pool's status for one screen: at most 80 columns and 30 lines, whatever the pool's
@@ -27,12 +28,12 @@ final class StatusSummary {
 
     private StatusSummary() {}
 
-    static String of(PoolStatus status) {
+    static String of(PoolStatus status, Set<String> needAnyone) {
         return header(status)
                 + "\n"
                 + workers(status)
                 + "\n"
-                + models(status)
+                + models(status, needAnyone)
                 + "\n"
                 + problems(status)
                 + "Run 'sahkar status -v' for details.\n";
@@ -92,7 +93,8 @@ final class StatusSummary {
         Table table = new Table("WORKER", "MEMORY", "MODEL", "LAYERS", "STATE");
         for (Row row : rows.subList(0, Math.min(rows.size(), MAX_WORKER_ROWS))) {
             table.row(
-                    Outages.name(status, row.worker().getHello().getWorkerId()),
+                    Outages.name(status, row.worker().getHello().getWorkerId())
+                            + StatusReport.guestMark(row.worker()),
                     ByteSizes.format(PoolCapacity.lentBytes(row.worker())),
                     row.model(),
                     row.layers(),
@@ -111,7 +113,7 @@ final class StatusSummary {
         };
     }
 
-    private static String models(PoolStatus status) {
+    private static String models(PoolStatus status, Set<String> needAnyone) {
         if (status.getModelsCount() == 0) {
             return StatusReport.NO_MODELS;
         }
@@ -120,7 +122,7 @@ final class StatusSummary {
                         .sorted(Comparator.comparing(StatusReport::isReady))
                         .limit(MAX_MODEL_ROWS)
                         .toList();
-        return StatusReport.modelTable(shown).abbreviated(COLUMNS)
+        return StatusReport.modelTable(shown, needAnyone).abbreviated(COLUMNS)
                 + omitted(status.getModelsCount() - shown.size(), "model");
     }
 

@@ -21,7 +21,16 @@ import tools.jackson.databind.JsonNode;
  */
 public record PoolLink(Type type, InvitationLink parts) {
     private static final Pattern URL =
-            Pattern.compile("(?i:(https?://[\\w.:\\[\\]-]+))(?:/|/account|/v1)?(?:#([\\w-]{43}))?");
+            Pattern.compile(
+                    "(?i:(https?://[\\w.:\\[\\]-]+))(?:/(?:account|join|pool|together|operate|v1))?/?(?:#([\\w-]{43}))?");
+
+    /**
+     * A URL without its scheme. The short last label keeps a pasted secret from being looked up as
+     * a host name.
+     */
+    private static final Pattern BARE_URL =
+            Pattern.compile(
+                    "(?i)(localhost|\\[[\\p{XDigit}:]+]|[a-z0-9.-]{1,253}\\.(?:[a-z]{2,18}|\\d{1,3}))(:\\d{1,5})?(/.*)?");
 
     /** What the link is for. */
     public enum Type {
@@ -36,7 +45,7 @@ public record PoolLink(Type type, InvitationLink parts) {
      * @throws IllegalArgumentException if it is malformed; the message does not reveal its contents
      */
     public static PoolLink parse(String text) {
-        Matcher url = URL.matcher(text.strip());
+        Matcher url = URL.matcher(withScheme(text.strip().replaceAll("^[<'\"]|[>'\"]$", "")));
         if (url.matches()) {
             return new PoolLink(
                     Type.URL,
@@ -56,6 +65,22 @@ public record PoolLink(Type type, InvitationLink parts) {
                     "the device link is incomplete or mistyped; copy all of it, including the part after #",
                     e);
         }
+    }
+
+    private static String withScheme(String text) {
+        Matcher bare = BARE_URL.matcher(text);
+        return bare.matches() ? (isLoopback(bare.group(1)) ? "http://" : "https://") + text : text;
+    }
+
+    private static boolean isLoopback(String host) {
+        return host.matches("(?i)localhost|127(\\.\\d{1,3}){3}|\\[::1]");
+    }
+
+    /** Whether the connection uses verified TLS, or stays on this machine. */
+    public boolean isSecure() {
+        return !parts.pin().isEmpty()
+                || parts.baseUrl().startsWith("https:")
+                || isLoopback(parts.baseUrl().replaceAll("^http://|:\\d+$", ""));
     }
 
     /** Writes a device link to the pool that {@code GET /v1/about} describes. */

@@ -99,6 +99,12 @@ public record SavedAccount(
         PrivateFiles.write(folder.resolve(FILE), text.toString().getBytes(StandardCharsets.UTF_8));
     }
 
+    /** Signs this machine out. */
+    public void delete() throws IOException {
+        Files.deleteIfExists(folder.resolve(FILE));
+        Files.deleteIfExists(folder.resolve(CA_FILE));
+    }
+
     /** Saves any new addresses, so that commands outlast the coordinators known at sign-up. */
     void addCoordinators(List<String> current) {
         if (coordinators.containsAll(current)) {

@@ -53,7 +53,7 @@ import picocli.CommandLine.Option;
         description = {
             "Diagnose this machine and its pool, and suggest fixes.",
             "",
-            "Checks disks, clocks, certificates, memory, versions, backups, recent restores, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. With several coordinators, names what still depends on one of them. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
+            "Checks disks, clocks, certificates, memory, versions, backups, recent restores, the settings for guests, whether other nodes can reach this machine, and whether models have missing layers or depend on a single worker. For a pool with a public name, also checks its DNS record, port and certificate, and the addresses that workers are given. With several coordinators, names what still depends on one of them. Lists the most urgent problems first and changes nothing. Exit code 1 means that requests are failing or are about to.",
             ""
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
@@ -101,6 +101,7 @@ public final class DoctorCommand extends Subcommand {
                 Stream.of(
                                 recordAlarm(),
                                 workerProblems(),
+                                snapshot.pool().map(this::guestProblems).orElse(List.of()),
                                 outside.map(PublicAddressCheck::findings).orElse(List.of()),
                                 Diagnosis.of(snapshot))
                         .flatMap(List::stream)
@@ -140,6 +141,11 @@ public final class DoctorCommand extends Subcommand {
         }
         boolean urgent = findings.stream().anyMatch(f -> f.urgency() == Urgency.NOW);
         return urgent ? ExitCode.FAILED : ExitCode.OK;
+    }
+
+    private List<Finding> guestProblems(PoolStatus status) {
+        String apiKey = new MemberAccess(pool, key.value()).key();
+        return GuestCheck.findings(status, pool.http(_ -> apiKey));
     }
 
     /** Unlike the worker's other problems, this one outlasts its process. */

@@ -173,6 +173,18 @@ public enum FindingType {
             Scope.POOL,
             "Coordinator {coordinator} has no address but the shared name {name}, which may lead its workers and peers to another coordinator",
             "restart {coordinator} with --advertise HOST:PORT, an address of its own"),
+    GUESTS_SERVE_MEMBERS(
+            Scope.POOL,
+            "Guests' machines serve members who did not choose that, and can read and alter their text",
+            "sahkar policy set guests.need_consent=on"),
+    GUESTS_NEVER_EXPIRE(
+            Scope.POOL,
+            "Sign-up is open and idle guests never expire, so the pool will reach its limit of accounts",
+            "sahkar policy set guests.idle_days=90"),
+    LOCKDOWN_ACTIVE(
+            Scope.POOL,
+            "A lockdown is active: guests cannot sign up, and callers without a key are refused",
+            "sahkar lockdown off, once the raid has ended"),
     SINGLE_DNS_ADDRESS(
             Scope.NETWORK,
             "{name} leads to one server ({address}), although the pool has {count} coordinators: if it fails, browsers, invitation links and installers fail",

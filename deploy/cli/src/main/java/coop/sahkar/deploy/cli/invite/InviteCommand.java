@@ -39,6 +39,7 @@ import tools.jackson.databind.JsonNode;
             "Examples:",
             "  sahkar invite                          one person, within seven days",
             "  sahkar invite --uses 20 --days 2       one link for a group",
+            "  sahkar invite --role guest --uses 500  a link for a forum",
             "  sahkar invite --role operator",
             "  sahkar invite list",
             "  sahkar invite revoke inv-0f3a6c1d",
@@ -95,7 +96,7 @@ public final class InviteCommand extends Subcommand {
             paramLabel = "ROLE",
             defaultValue = "member",
             description =
-                    "create: the role of the new accounts, member or operator. Default: ${DEFAULT-VALUE}.")
+                    "create: the role of the new accounts, guest, member or operator. Use guest for a link that you post in public. Default: ${DEFAULT-VALUE}.")
     private String role = "member";
 
     @Mixin private OutputOption output = new OutputOption();
@@ -187,19 +188,26 @@ public final class InviteCommand extends Subcommand {
         return HumanFormat.timestamp(invitation.path("expires_at").asLong(0) * 1_000);
     }
 
-    private void revoke() {
-        // Anything else could be the link itself, which must stay out of URLs.
+    /**
+     * Returns an invitation's id. Anything else could be the link itself, which must stay out of
+     * URLs.
+     */
+    public static String checkedId(String id) {
         if (!id.strip().matches("inv-[0-9a-f]{1,32}")) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Specify the invitation's id, such as inv-0f3a6c1d; 'sahkar invite list' shows the ids.");
         }
-        JsonNode revoked = operator.http().delete(PATH + "/" + id.strip());
+        return id.strip();
+    }
+
+    private void revoke() {
+        JsonNode revoked = operator.http().delete(PATH + "/" + checkedId(id));
         output.print(
                 out(),
                 () -> revoked,
                 () ->
-                        "Revoked %s. Accounts that it has created remain; 'sahkar keys' manages them."
+                        "Revoked %s. Accounts that it has created remain; 'sahkar people --invitation %1$s' lists them."
                                 .formatted(id.strip()));
     }
 }

@@ -7,6 +7,7 @@ import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.PoolLocator;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.terminal.TerminalText;
 import coop.sahkar.proto.tls.InvitationLink;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
@@ -64,7 +65,7 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
             }
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "%s has no publicly trusted certificate. Use the URL in your recovery file, or any invitation link to the pool, even a used one: these identify its CA."
+                    "%s has no publicly trusted certificate. To sign up, ask for an invitation link. To sign in, use the URL in your recovery file, or any invitation link to the pool, even a used one: these identify its CA."
                             .formatted(baseUrl),
                     failure);
         }
@@ -99,7 +100,12 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
     }
 
     String name() {
-        String name = about.path("name").asString("").replaceAll("\\p{Cc}", " ");
-        return name.isEmpty() ? "the pool" : name;
+        String name = about.path("name").asString("");
+        return name.isEmpty() ? "the pool" : TerminalText.escape(name);
+    }
+
+    String contact() {
+        String contact = about.path("contact").asString("");
+        return contact.isEmpty() ? "its operator" : TerminalText.escape(contact);
     }
 }

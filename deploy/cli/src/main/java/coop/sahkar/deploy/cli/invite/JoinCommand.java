@@ -9,13 +9,16 @@ import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.member.DeviceEnrolment;
+import coop.sahkar.deploy.cli.member.DeviceEnrolment.SignedIn;
 import coop.sahkar.deploy.cli.member.DeviceKey;
 import coop.sahkar.deploy.cli.member.KeySeed;
+import coop.sahkar.deploy.cli.member.PoolWarnings;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.StandardStreams;
+import coop.sahkar.deploy.terminal.TerminalText;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.Joining;
@@ -34,14 +37,17 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.JsonNodeFactory;
 
 /** {@code sahkar join}. */
 @Command(
         name = "join",
         description = {
-            "Join a pool with an invitation link.",
+            "Join a pool with an invitation link, or with its URL.",
             "",
             "Creates your account, a key that signs your ballots, and a recovery code. Saves the API key, the pool's address and its CA certificate, so that other commands need no options. The link identifies the pool's CA, so no public certificate is needed.",
+            "",
+            "An open pool needs no invitation: its URL and --name create a guest account, which has a recovery code but no vote.",
             "",
             "To add this machine to your account, pass a device link from the account page or from 'sahkar member link'. Or omit --name, and sign in with --recovery-code, SAHKAR_API_KEY, or this machine's signing key. Any link to the pool works for that, even a used one.",
             ""
@@ -51,12 +57,15 @@ import tools.jackson.databind.JsonNode;
             "Examples:",
             "  sahkar join 'https://pool.example.org/invite#...' --name asha",
             "  sahkar join - --name asha < link.txt",
+            "  sahkar join pool.example.org --name ravi",
             "  sahkar join 'https://pool.example.org/account#...'",
             "  sahkar join https://pool.example.org --recovery-code - < recovery.txt",
             "",
             "Next steps: 'sahkar chat' uses the pool; 'sahkar worker' lends this machine."
         })
 public final class JoinCommand extends Subcommand {
+    private static final String GUEST = "guest";
+
     @Parameters(
             paramLabel = "LINK",
             description =
@@ -100,19 +109,27 @@ public final class JoinCommand extends Subcommand {
                             .formatted(folder, FileErrors.reason(e)),
                     e);
         }
-        String knownKey = obtainKey(pool, given, saved);
-        JsonNode account = knownKey.isEmpty() ? signUp(pool, link) : signIn(pool, knownKey);
+        SignedIn known = obtainKey(pool, given, saved);
+        boolean isNew = known.apiKey().isEmpty();
+        JsonNode account = isNew ? signUp(pool, given) : signIn(pool, known);
         SavedAccount joined =
                 new SavedAccount(
                         folder,
                         account.path("account").asString(""),
-                        account.path("key").asString(knownKey),
+                        account.path("key").asString(known.apiKey()),
                         pool.coordinators(),
                         link.pin());
         String role = account.path("role").asString("");
-        String code = knownKey.isEmpty() ? createRecoveryCode(pool, joined) : "";
+        String code =
+                isNew && !role.equals(GUEST)
+                        ? createRecoveryCode(pool, joined)
+                        : account.path("recovery_code").asString("");
         // The key is printed first, so that it is not lost if saving fails.
-        report(pool, joined, role, knownKey.isEmpty(), code);
+        report(pool, joined, role, isNew, code);
+        if (!known.recoveryCode().isEmpty()) {
+            note(DeviceEnrolment.GUEST_RECOVERED);
+            saved.ifPresent(old -> requireSameAccount(old, joined));
+        }
         save(joined);
         new DeviceEnrolment(
                         pool.http().withKey(joined.key()), data.path(DeviceKey.FILE), this::note)
@@ -169,8 +186,18 @@ public final class JoinCommand extends Subcommand {
         }
     }
 
-    /** Returns the key to sign in with; empty to sign up. */
-    private String obtainKey(InvitedPool pool, PoolLink given, Optional<SavedAccount> saved)
+    /** Only the pool knows whose a guest's code is, so this check follows its use. */
+    private static void requireSameAccount(SavedAccount old, SavedAccount recovered) {
+        if (!old.name().equals(recovered.name())) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "This machine stays signed in as %s, so the key of %s is not saved. Keep the new recovery code, and use it with --data DIR."
+                            .formatted(old.name(), recovered.name()));
+        }
+    }
+
+    /** Returns the key to sign in with, which is empty to sign up. */
+    private SignedIn obtainKey(InvitedPool pool, PoolLink given, Optional<SavedAccount> saved)
             throws IOException {
         DeviceEnrolment enrolment =
                 new DeviceEnrolment(pool.http(), data.path(DeviceKey.FILE), this::note);
@@ -181,23 +208,32 @@ public final class JoinCommand extends Subcommand {
                         "A device link or a recovery code signs in to an existing account; omit --name.");
             }
             String expected = saved.map(SavedAccount::name).orElse("");
-            return (recoveryCode.isEmpty()
-                            ? enrolment.useLink(
-                                    KeySeed.ofLinkSecret(given.parts().secret()), expected)
-                            : enrolment.useRecoveryCode(
-                                    KeySeed.readRecoveryCode(recoveryCode), expected))
-                    .apiKey();
+            return recoveryCode.isEmpty()
+                    ? enrolment.useLink(KeySeed.ofLinkSecret(given.parts().secret()), expected)
+                    : enrolment.useRecoveryCode(recoveryCode, expected);
         }
         String known = knownKey(saved);
         if (known.isEmpty() && name.isBlank()) {
             known = enrolment.useDeviceKey("").map(DeviceEnrolment.SignedIn::apiKey).orElse("");
         }
         if (known.isEmpty() && given.type() == PoolLink.Type.URL) {
+            requireOpenSignup(pool, given);
+        }
+        return new SignedIn("", known);
+    }
+
+    private static void requireOpenSignup(InvitedPool pool, PoolLink given) {
+        if (!pool.about().path("open_signup").asBoolean(false)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "LINK: that is not an invitation link; one looks like https://HOST/invite#.... To sign in instead, add --recovery-code or set SAHKAR_API_KEY.");
+                    "This pool requires an invitation link, which looks like https://HOST/invite#...; ask %s for one. To sign in instead, add --recovery-code or set SAHKAR_API_KEY."
+                            .formatted(pool.contact()));
         }
-        return known;
+        if (!given.isSecure()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "Signing up over http:// would send your key unencrypted; use the pool's https:// URL, or an invitation link.");
+        }
     }
 
     /** Returns the code; empty if there is none, which must not fail a completed sign-up. */
@@ -229,9 +265,18 @@ public final class JoinCommand extends Subcommand {
         return "";
     }
 
-    private JsonNode signUp(InvitedPool pool, InvitationLink link) throws IOException {
+    private JsonNode signUp(InvitedPool pool, PoolLink given) throws IOException {
+        boolean invited = given.type() == PoolLink.Type.INVITATION;
+        String secret = invited ? pool.link().fragment() : "";
         try {
-            pool.http().post("/v1/signup/check", Map.of("secret", link.fragment()));
+            boolean guest =
+                    !invited
+                            || pool.http()
+                                    .post("/v1/signup/check", Map.of("secret", secret))
+                                    .path("role")
+                                    .asString("")
+                                    .equals(GUEST);
+            PoolWarnings.beforeSignup(pool.about(), guest).forEach(this::note);
             return pool.http()
                     .post(
                             "/v1/signup",
@@ -239,17 +284,20 @@ public final class JoinCommand extends Subcommand {
                                     "name",
                                     chosenName(),
                                     "secret",
-                                    link.fragment(),
+                                    secret,
                                     "signing_key",
-                                    DeviceKey.loadOrCreate(data.path(DeviceKey.FILE))
-                                            .publicKey()
-                                            .encoded()));
+                                    guest
+                                            ? ""
+                                            : DeviceKey.loadOrCreate(data.path(DeviceKey.FILE))
+                                                    .publicKey()
+                                                    .encoded()));
         } catch (CommandFailure refused) {
             String hint =
                     switch (PoolHttp.ApiError.codeOf(refused)) {
                         case "invitation_used" ->
                                 " To sign in, set SAHKAR_API_KEY or add --recovery-code, and run this command without --name.";
-                        case "name_taken", "name_invalid" -> " The link was not used.";
+                        case "name_taken", "name_invalid" ->
+                                invited ? " The link was not used." : "";
                         default -> throw refused;
                     };
             throw new CommandFailure(refused.exitCode(), refused.getMessage() + hint, refused);
@@ -268,8 +316,16 @@ public final class JoinCommand extends Subcommand {
         return readLine();
     }
 
-    private static JsonNode signIn(InvitedPool pool, String apiKey) {
-        JsonNode account = pool.http().withKey(apiKey).get("/v1/account");
+    private static JsonNode signIn(InvitedPool pool, SignedIn known) {
+        if (!known.recoveryCode().isEmpty()) {
+            // No further request may fail before the guest has seen the new code.
+            return JsonNodeFactory.instance
+                    .objectNode()
+                    .put("account", known.name())
+                    .put("role", GUEST)
+                    .put("recovery_code", known.recoveryCode());
+        }
+        JsonNode account = pool.http().withKey(known.apiKey()).get("/v1/account");
         if (!account.hasNonNull("account")) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -300,19 +356,19 @@ public final class JoinCommand extends Subcommand {
                                 .formatted(
                                         isNew ? "Joined" : "Signed in to",
                                         pool.name(),
-                                        account.name(),
-                                        role,
+                                        TerminalText.escape(account.name()),
+                                        TerminalText.escape(role),
                                         baseUrl,
                                         isNew
                                                 ? System.lineSeparator()
                                                         + "API key:  "
-                                                        + account.key()
+                                                        + TerminalText.escape(account.key())
                                                 : "",
                                         code.isEmpty()
                                                 ? ""
                                                 : System.lineSeparator()
                                                         + "Recovery code: "
-                                                        + code));
+                                                        + TerminalText.escape(code)));
     }
 
     private void save(SavedAccount account) {

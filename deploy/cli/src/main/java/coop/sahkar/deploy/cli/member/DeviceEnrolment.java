@@ -9,12 +9,16 @@ import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Statement;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import tools.jackson.databind.JsonNode;
@@ -24,14 +28,27 @@ public final class DeviceEnrolment {
     public static final String RECOVERY_CODE_ADVICE =
             "Store the recovery code like a password; it is shown only now. If you lose your devices, it signs you in on the account page, or with 'sahkar join POOL_URL --recovery-code -'.";
 
+    public static final String GUEST_RECOVERED =
+            "The old recovery code and your other API keys no longer work.";
+
+    private static final Pattern GUEST_CODE =
+            Pattern.compile("(?i)sahkar-guest(?:-\\s*\\w+){0,16}+");
     private static final Logger LOG = LoggerFactory.getLogger(DeviceEnrolment.class);
 
     private final PoolHttp pool;
     private final Path keyFile;
     private final Consumer<String> notes;
 
-    /** An account's name and its new API key. */
-    public record SignedIn(String name, String apiKey) {
+    /**
+     * An account's name and its new API key.
+     *
+     * @param recoveryCode the code that replaces a guest's used one; empty for a member
+     */
+    public record SignedIn(String name, String apiKey, String recoveryCode) {
+        public SignedIn(String name, String apiKey) {
+            this(name, apiKey, "");
+        }
+
         @Override
         public String toString() {
             return "the sign-in of " + name;
@@ -112,11 +129,34 @@ public final class DeviceEnrolment {
     }
 
     /**
-     * Registers this machine with a recovery code, and gets an API key.
+     * Gets an API key with a recovery code. A member's code also registers this machine.
      *
+     * @param option the value of {@code --recovery-code}
      * @param savedName the account whose saved API key would be overwritten; empty if there is none
      */
-    public SignedIn useRecoveryCode(KeySeed seed, String savedName) {
+    public SignedIn useRecoveryCode(String option, String savedName) throws IOException {
+        String text = KeySeed.readOption(option);
+        Matcher guestCode = GUEST_CODE.matcher(text);
+        if (!guestCode.find()) {
+            return useSeed(KeySeed.ofRecoveryCode(text), savedName);
+        }
+        JsonNode guest =
+                pool.withKey("")
+                        .post(
+                                "/v1/signup/recover",
+                                Map.of(
+                                        "code",
+                                        guestCode
+                                                .group()
+                                                .replaceAll("\\s", "")
+                                                .toLowerCase(Locale.ROOT)));
+        return new SignedIn(
+                guest.path("account").asString(""),
+                guest.path("key").asString(""),
+                guest.path("recovery_code").asString(""));
+    }
+
+    private SignedIn useSeed(KeySeed seed, String savedName) {
         DeviceKey code = seed.key();
         String id = code.publicKey().id();
         Standing standing =

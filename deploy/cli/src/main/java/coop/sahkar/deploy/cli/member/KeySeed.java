@@ -61,26 +61,28 @@ public final class KeySeed {
         return new KeySeed(Base64.getUrlDecoder().decode(secret));
     }
 
-    /**
-     * Reads the value of {@code --recovery-code}: the code, or {@code -} for stdin.
-     *
-     * @throws CommandFailure if it holds no valid code
-     */
-    public static KeySeed readRecoveryCode(String option) throws IOException {
-        String text = option;
-        if (option.equals("-")) {
-            // A terminal sends no end of file after the line.
-            text =
-                    StandardStreams.isStdinTerminal()
-                            ? promptForCode()
-                            : new String(
-                                    System.in.readNBytes(MAX_INPUT_BYTES), StandardCharsets.UTF_8);
+    /** Reads the value of {@code --recovery-code}: the code, or {@code -} for stdin. */
+    static String readOption(String option) throws IOException {
+        if (!option.equals("-")) {
+            return option;
         }
+        // A terminal sends no end of file after the line.
+        return StandardStreams.isStdinTerminal()
+                ? promptForCode()
+                : new String(System.in.readNBytes(MAX_INPUT_BYTES), StandardCharsets.UTF_8);
+    }
+
+    /**
+     * Parses a member's recovery code.
+     *
+     * @throws CommandFailure if the text holds no valid code
+     */
+    static KeySeed ofRecoveryCode(String text) {
         return findRecoveryCode(text)
                 .orElseThrow(() ->
                         new CommandFailure(
                                 ExitCode.USAGE,
-                                "The recovery code is incomplete or mistyped; it has eight groups of four letters and digits."));
+                                "The recovery code is incomplete or mistyped; it has eight groups of four letters and digits, or for a guest begins with sahkar-guest-."));
     }
 
     private static String promptForCode() throws IOException {

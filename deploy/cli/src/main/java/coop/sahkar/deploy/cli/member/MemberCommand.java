@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
+import coop.sahkar.deploy.cli.connect.YesOption;
 import coop.sahkar.deploy.cli.member.DeviceEnrolment.SignedIn;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -18,6 +19,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.QrCode;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.deploy.terminal.TerminalText;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.SigningKey;
@@ -46,9 +48,12 @@ import tools.jackson.databind.JsonNode;
 @Command(
         name = "member",
         description = {
-            "Manage your signing keys, list members, or claim credits.", "",
+            "Manage your account and signing keys, or list members.",
+            "",
             "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device adds others with a link. If every device is lost, your recovery code registers a new one at once. Without it, 'replace' takes seven days and is public, so that you can cancel a replacement that you did not ask for.",
-                    ""
+            "",
+            "A guest has no signing key, and can use recovery-code, recover with --recovery-code, and delete-account.",
+            ""
         },
         footer = {
             "",
@@ -64,6 +69,7 @@ import tools.jackson.databind.JsonNode;
             "  sahkar member replace              if devices and recovery code are lost",
             "  sahkar member cancel-replacement",
             "  sahkar member claim                what this machine earned without an owner",
+            "  sahkar member delete-account       a guest deletes their own account",
             "",
             "Next step: 'sahkar vote' lists the proposals."
         })
@@ -81,7 +87,8 @@ public final class MemberCommand extends Subcommand {
         RECOVER,
         REPLACE,
         CANCEL_REPLACEMENT,
-        CLAIM;
+        CLAIM,
+        DELETE_ACCOUNT;
 
         @Override
         public String toString() {
@@ -92,13 +99,15 @@ public final class MemberCommand extends Subcommand {
     @Mixin private OperatorOptions member = OperatorOptions.ofMember();
     @Mixin private OutputOption output = new OutputOption();
 
+    @Mixin private YesOption yes = new YesOption();
+
     @Parameters(
             index = "0",
             paramLabel = "ACTION",
             arity = "0..1",
             defaultValue = "show",
             description =
-                    "show (the default), list, register, link, recovery-code, add-device, remove-device, recover, replace, cancel-replacement or claim.")
+                    "show (the default), list, register, link, recovery-code, add-device, remove-device, recover, replace, cancel-replacement, claim or delete-account.")
     private Action action = Action.SHOW;
 
     @Parameters(
@@ -112,7 +121,7 @@ public final class MemberCommand extends Subcommand {
             names = "--recovery-code",
             paramLabel = "CODE",
             description =
-                    "recover: register this machine with your recovery code; - reads it from stdin.")
+                    "recover: sign in with your recovery code, which registers a member's machine; - reads it from stdin.")
     private String recoveryCode = "";
 
     @Override
@@ -127,12 +136,20 @@ public final class MemberCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE, "--recovery-code belongs to 'sahkar member recover'.");
         }
+        Optional<GuestAccount> guest =
+                List.of(Action.LIST, Action.RECOVER, Action.CLAIM).contains(action)
+                        ? Optional.empty()
+                        : GuestAccount.fetch(member.http());
+        if (guest.isPresent()) {
+            runAsGuest(guest.get());
+            return ExitCode.OK;
+        }
         switch (action) {
             case SHOW -> nameAndShow();
             case LIST -> list();
             case REGISTER -> register();
             case LINK -> link();
-            case RECOVERY_CODE -> createRecoveryCode();
+            case RECOVERY_CODE -> printRecoveryCode(enrolment().createRecoveryCode());
             case ADD_DEVICE -> sign(new Statement.AddDevice(deviceCode()));
             case REMOVE_DEVICE ->
                     removeDevice(
@@ -144,8 +161,44 @@ public final class MemberCommand extends Subcommand {
             case REPLACE -> sendKey(DeviceKey.loadOrCreate(keyFile()), true);
             case CANCEL_REPLACEMENT -> sign(new Statement.CancelReplacement());
             case CLAIM -> claim();
+            case DELETE_ACCOUNT ->
+                    throw new CommandFailure(
+                            ExitCode.FAILED,
+                            "Only a guest's account can be deleted, with its own API key; 'sahkar member' shows your account.");
         }
         return ExitCode.OK;
+    }
+
+    private void runAsGuest(GuestAccount guest) throws IOException {
+        switch (action) {
+            case SHOW -> output.print(out(), guest::json, guest::describe);
+            case RECOVERY_CODE -> printRecoveryCode(GuestAccount.createRecoveryCode(member.http()));
+            case DELETE_ACCOUNT -> deleteAccount(guest.name());
+            default -> throw guest.notAMember("sahkar member " + action);
+        }
+    }
+
+    private void deleteAccount(String name) throws IOException {
+        yes.confirm(
+                () ->
+                        "This permanently deletes the account %s, with its keys and machines."
+                                .formatted(name),
+                this::note);
+        GuestAccount.delete(member.http());
+        output.print(
+                out(),
+                () -> Json.object("deleted", name),
+                () -> "Deleted the account %s.".formatted(name));
+        Optional<SavedAccount> saved =
+                savedAccount().filter(account -> account.name().equals(name));
+        if (saved.isPresent()) {
+            saved.get().delete();
+        }
+    }
+
+    /** The account that {@code sahkar join} saved, if it belongs to the selected pool. */
+    private Optional<SavedAccount> savedAccount() {
+        return member.pool().savedAccount().filter(_ -> !member.pool().keyOrSaved("").isEmpty());
     }
 
     private Path keyFile() {
@@ -240,8 +293,7 @@ public final class MemberCommand extends Subcommand {
                         .formatted(DeviceLabels.LINK_VALIDITY.toMinutes()));
     }
 
-    private void createRecoveryCode() {
-        String code = enrolment().createRecoveryCode();
+    private void printRecoveryCode(String code) {
         output.print(out(), () -> Json.object("recovery_code", code), () -> code);
         note(DeviceEnrolment.RECOVERY_CODE_ADVICE + " An earlier code no longer works.");
     }
@@ -327,9 +379,7 @@ public final class MemberCommand extends Subcommand {
     }
 
     private void recover() throws IOException {
-        PoolOptions pool = member.pool();
-        Optional<SavedAccount> saved =
-                pool.savedAccount().filter(_ -> !pool.keyOrSaved("").isEmpty());
+        Optional<SavedAccount> saved = savedAccount();
         String name =
                 arguments.isEmpty()
                         ? saved.map(SavedAccount::name).orElse("")
@@ -337,11 +387,27 @@ public final class MemberCommand extends Subcommand {
         SignedIn result =
                 recoveryCode.isEmpty()
                         ? enrolment().useDeviceKey(name).orElseGet(() -> recoverWithoutLookup(name))
-                        : enrolment().useRecoveryCode(KeySeed.readRecoveryCode(recoveryCode), "");
-        output.print(
-                out(),
-                () -> Json.object("account", result.name(), "key", result.apiKey()),
-                result::apiKey);
+                        : enrolment().useRecoveryCode(recoveryCode, "");
+        if (result.recoveryCode().isEmpty()) {
+            output.print(
+                    out(),
+                    () -> Json.object("account", result.name(), "key", result.apiKey()),
+                    result::apiKey);
+        } else {
+            output.print(
+                    out(),
+                    () ->
+                            Json.object(
+                                    "account",
+                                    result.name(),
+                                    "key",
+                                    result.apiKey(),
+                                    "recovery_code",
+                                    result.recoveryCode()),
+                    result::apiKey);
+            note("New recovery code: " + TerminalText.escape(result.recoveryCode()));
+            note(DeviceEnrolment.GUEST_RECOVERED + " " + DeviceEnrolment.RECOVERY_CODE_ADVICE);
+        }
         if (saved.isPresent() && saved.get().name().equals(result.name())) {
             SavedAccount old = saved.get();
             new SavedAccount(

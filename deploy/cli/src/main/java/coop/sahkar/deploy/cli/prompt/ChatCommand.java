@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
+import coop.sahkar.deploy.cli.member.PoolWarnings;
 import coop.sahkar.deploy.cli.model.ModelOption;
 import coop.sahkar.deploy.cli.support.StdinPrompt;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -93,7 +94,11 @@ public final class ChatCommand extends Subcommand {
             } catch (IllegalArgumentException unsuitable) {
                 throw new CommandFailure(ExitCode.USAGE, String.valueOf(unsuitable.getMessage()));
             }
-            if (prompt.isEmpty() && StandardStreams.isStdinTerminal()) {
+            boolean interactive = prompt.isEmpty() && StandardStreams.isStdinTerminal();
+            if (interactive || (StandardStreams.isStderrTerminal() && !fallback.hasProviders())) {
+                PoolWarnings.beforeChat(pool, key.value(), sampling.servedBy()).forEach(this::note);
+            }
+            if (interactive) {
                 MemberNotices.fetch(pool, key.value()).forEach(this::note);
                 return runInteractive(conversation);
             }

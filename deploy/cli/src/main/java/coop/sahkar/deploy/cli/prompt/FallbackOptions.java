@@ -59,6 +59,11 @@ final class FallbackOptions {
             description = "Let another provider continue a generation that failed midway.")
     private boolean allowContinuing;
 
+    /** Whether a request may succeed without the pool, and so should not wait for it. */
+    boolean hasProviders() {
+        return !fallbacks.isEmpty();
+    }
+
     /** A client and the model name to use with it. */
     record ClientAndModel(InferenceClient client, String model) {}
 

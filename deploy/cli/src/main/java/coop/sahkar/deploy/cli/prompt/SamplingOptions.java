@@ -6,6 +6,7 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import java.time.Duration;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
@@ -63,8 +64,15 @@ final class SamplingOptions {
             names = "--served-by",
             paramLabel = "ACCOUNTS",
             description =
-                    "Use only the workers of these accounts, separated by commas, and no fallback provider. The coordinator still sees the text.")
+                    "Use only the workers of these accounts, separated by commas, and no fallback provider; @members means all members' workers, and @anyone guests' too. The coordinator still sees the text.")
     private @Nullable String servedBy;
+
+    /** The entries of {@code --served-by}; empty if it was not given. */
+    List<String> servedBy() {
+        return servedBy == null
+                ? List.of()
+                : Stream.of(servedBy.split(",", -1)).map(String::strip).toList();
+    }
 
     /** Returns the options, once they are known to be valid. */
     GenerationOptions.Builder options() {

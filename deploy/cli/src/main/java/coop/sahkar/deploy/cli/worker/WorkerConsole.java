@@ -10,6 +10,7 @@ import coop.sahkar.deploy.cli.support.MessageThrottle;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.StatusLine;
+import coop.sahkar.deploy.terminal.TerminalText;
 import coop.sahkar.donor.Problems;
 import coop.sahkar.donor.Supervisor;
 import coop.sahkar.model.store.piece.ShardKey;
@@ -66,6 +67,7 @@ final class WorkerConsole implements WorkerListener {
     private volatile boolean refused;
     private boolean serving;
     private String lastOutage = "";
+    private String lastAnnouncement = "";
 
     /**
      * Creates the console.
@@ -268,6 +270,7 @@ final class WorkerConsole implements WorkerListener {
             printThrottled(outage);
         }
         lastOutage = outage;
+        showAnnouncement(status.notice().getAnnouncement());
         if (bars.isEmpty() && StandardStreams.isStderrTerminal()) {
             statusLine.show(
                     String.format(
@@ -278,6 +281,14 @@ final class WorkerConsole implements WorkerListener {
                             status.given().tokensToday(),
                             status.given().tokensInTotal()));
         }
+    }
+
+    /** Prints the operators' notice whenever it changes. */
+    void showAnnouncement(String announcement) {
+        if (!announcement.equals(lastAnnouncement) && !announcement.isEmpty()) {
+            output.accept("Notice from the pool: " + TerminalText.escape(announcement));
+        }
+        lastAnnouncement = announcement;
     }
 
     /**

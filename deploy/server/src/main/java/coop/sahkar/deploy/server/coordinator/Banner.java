@@ -53,6 +53,11 @@ public record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access,
                 "  listening    %s; TCP port %d must be reachable from outside"
                         .formatted(endpoints.listen(), address.port()));
         lines.add("  access       " + (access.anonymous() ? "everyone" : "with an API key only"));
+        lines.add(
+                "  sign-up      "
+                        + (access.openSignup()
+                                ? "open to anyone, as a guest; 'sahkar people' lists the accounts"
+                                : "by invitation; to open it to anyone: sahkar policy set signup.open=on"));
         lines.add("  data         " + folder);
         founderLink.ifPresent(link ->
                 lines.addAll(
@@ -82,7 +87,10 @@ public record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access,
         return environment.containsKey("JOURNAL_STREAM") && !StandardStreams.isStderrTerminal();
     }
 
-    /** A warning if callers on other machines can use the pool without a key. */
+    /**
+     * A warning if callers on other machines can use the pool without a key, unless a public pool
+     * admits them within limits.
+     */
     Optional<String> openPoolWarning() {
         boolean reachable = endpoints.isAdvertisedExplicitly() || !endpoints.listen().isLoopback();
         if (!access.anonymous() || !reachable || advertisesLoopbackOnly()) {
@@ -90,6 +98,9 @@ public record Banner(String id, GatewayEndpoints endpoints, AccessPolicy access,
         }
         boolean unlimited =
                 access.tier(AccessPolicy.ANONYMOUS).equals(Tier.unlimited(AccessPolicy.ANONYMOUS));
+        if (!unlimited && (access.openSignup() || endpoints.publicAddress() != null)) {
+            return Optional.empty();
+        }
         return Optional.of(
                 "Warning: anyone who can reach this address can use the pool without an API key%s. To require one: sahkar policy set anonymous=off"
                         .formatted(unlimited ? " and without limits" : ""));

@@ -95,6 +95,7 @@ public final class CoordinatorCommand extends Subcommand {
                 "",
                 "Examples:",
                 "  sahkar coordinator init --public pool.example.org",
+                "  sahkar coordinator init --public pool.example.org --open",
                 "  sahkar coordinator init --name forest --listen 192.168.1.10:7311 --raft-listen 192.168.1.10:7312",
                 "",
                 "Next steps: 'sahkar identity token' admits workers, coordinators and publishers. To restart this coordinator, omit 'init'."
@@ -109,6 +110,12 @@ public final class CoordinatorCommand extends Subcommand {
                 description = "Name of the co-operative. Default: ${DEFAULT-VALUE}.")
         private String name = CaBootstrap.DEFAULT_NAME;
 
+        @Option(
+                names = "--open",
+                description =
+                        "With --public: let anyone sign up as a guest, lend a machine, or chat without a key, within limits. Guests' machines serve members only on request.")
+        private boolean open;
+
         @Override
         public Integer call() throws InterruptedException {
             Identity.read(runner.dataPath())
@@ -118,7 +125,7 @@ public final class CoordinatorCommand extends Subcommand {
                                 "%s already holds the data of coordinator %s; run it with 'sahkar coordinator', open it to other machines with 'sahkar home', or choose another folder with --data."
                                         .formatted(runner.dataPath(), existing.id()));
                     });
-            return runner.found(name, DEFAULT_ID, out(), this::note);
+            return runner.found(name, open, DEFAULT_ID, out(), this::note);
         }
     }
 

@@ -212,6 +212,9 @@ public final class CoordinatorRunner {
     /** Whether the coordinator has begun to serve. */
     private volatile boolean started;
 
+    /** Whether a pool that this run founds admits guests and visitors. */
+    private boolean open;
+
     /** The clock, with the timeout factor from the command line. */
     Time time() {
         return timeouts.time();
@@ -282,8 +285,14 @@ public final class CoordinatorRunner {
      * Creates a co-operative and runs its first coordinator. If that fails to start, the data
      * folder is restored, so that the command can be repeated.
      */
-    int found(String name, String defaultId, PrintWriter out, Consumer<String> note)
+    int found(String name, boolean open, String defaultId, PrintWriter out, Consumer<String> note)
             throws InterruptedException {
+        if (open && addresses().publicAddress() == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--open needs --public NAME, the address at which anyone can sign up.");
+        }
+        this.open = open;
         FolderRollback rollback;
         try {
             rollback = FolderRollback.of(dataPath());
@@ -694,7 +703,7 @@ public final class CoordinatorRunner {
                         .withRaft(raftEndpoint.host(), raftEndpoint.port())
                         .withAdvertised(addresses.advertised());
         if (addresses.publicAddress() != null) {
-            options = options.withInitialAccess(AccessPolicy.PUBLIC);
+            options = options.withInitialAccess(open ? AccessPolicy.OPEN : AccessPolicy.PUBLIC);
         }
         if (seedAddress != null) {
             options = options.withJoinAddress(seedAddress);

@@ -1,0 +1,113 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.support.TimeSpan;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import tools.jackson.databind.JsonNode;
+
+/** {@code sahkar lockdown}. */
+@Command(
+        name = "lockdown",
+        description = {
+            "End a raid: pause sign-up and suspend new guests.",
+            "",
+            "A lockdown pauses guests' sign-up, refuses callers without a key, and suspends guests and their machines. Members are not affected, and nothing is deleted. It needs no vote, and a vote can overturn it.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar lockdown",
+            "  sahkar lockdown on --since 2h --reason \"A flood of new accounts.\"",
+            "  sahkar lockdown off",
+            "",
+            "Next step: 'sahkar people delete --since 2h --block 7d' removes the new guests."
+        })
+public final class LockdownCommand extends Subcommand {
+    private static final String PATH = "/v1/lockdown";
+
+    enum Action {
+        STATUS,
+        ON,
+        OFF
+    }
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "status",
+            description = "status (the default), on or off.")
+    private Action action = Action.STATUS;
+
+    @Option(
+            names = "--since",
+            paramLabel = "DURATION",
+            converter = TimeSpan.Converter.class,
+            description =
+                    "on: suspend only the guests and guests' machines that joined within this time, such as 2h. Default: all.")
+    private @Nullable TimeSpan since;
+
+    @Option(
+            names = "--reason",
+            paramLabel = "TEXT",
+            defaultValue = "The pool is limiting access because of abuse.",
+            description = "on: the reason that those affected read. Default: \"${DEFAULT-VALUE}\"")
+    private String reason = "";
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() {
+        PoolHttp pool = operator.http();
+        JsonNode lockdown =
+                switch (action) {
+                    case STATUS -> pool.get(PATH);
+                    case ON ->
+                            pool.post(
+                                    PATH,
+                                    since == null
+                                            ? Map.of("reason", reason.strip())
+                                            : Map.of(
+                                                    "reason",
+                                                    reason.strip(),
+                                                    "since",
+                                                    PeopleCommand.unixSecondsBefore(since)));
+                    case OFF -> pool.delete(PATH);
+                };
+        output.print(out(), () -> lockdown, () -> describe(lockdown));
+        return ExitCode.OK;
+    }
+
+    private static String describe(JsonNode lockdown) {
+        if (!lockdown.path("active").asBoolean(false)) {
+            return "The lockdown is off; 'sahkar lockdown on' starts one.";
+        }
+        return String.join(
+                "\n",
+                "The lockdown is on: " + PeopleReport.text(lockdown, "reason"),
+                "Guests cannot sign up, and callers without a key are refused.",
+                "Suspended: %s and %s%s."
+                        .formatted(
+                                PeopleReport.count(lockdown.path("accounts").asLong(0), "guest"),
+                                PeopleReport.count(lockdown.path("machines").asLong(0), "machine"),
+                                lockdown.path("since").asLong(0) == 0
+                                        ? ""
+                                        : " that joined since "
+                                                + PeopleReport.time(lockdown, "since")),
+                "'sahkar lockdown off' ends it.");
+    }
+}

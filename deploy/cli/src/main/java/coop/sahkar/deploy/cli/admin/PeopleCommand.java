@@ -1,0 +1,362 @@
+package coop.sahkar.deploy.cli.admin;
+
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.connect.YesOption;
+import coop.sahkar.deploy.cli.invite.InviteCommand;
+import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.support.TimeSpan;
+import java.io.IOException;
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.StringJoiner;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+import tools.jackson.databind.JsonNode;
+
+/** {@code sahkar people}. */
+@Command(
+        name = "people",
+        description = {
+            "List, suspend, admit or delete accounts, and block networks.",
+            "",
+            "Select accounts by name, with --invitation, or with --since. A suspension covers an account's keys, recovery and machines. Admitting makes a guest a member. Only guests can be deleted. Blocks stop sign-ups, visitors and guests, never members.",
+            "",
+            OperatorOptions.AUTH_HELP,
+            ""
+        },
+        footer = {
+            "",
+            "Examples:",
+            "  sahkar people                            the newest accounts",
+            "  sahkar people --role guest --since 2h",
+            "  sahkar people tier ravi --tier slow",
+            "  sahkar people suspend ravi --reason \"Spam.\" --block 7d",
+            "  sahkar people reinstate ravi",
+            "  sahkar people admit meera",
+            "  sahkar people delete --invitation inv-0f3a6c1d",
+            "  sahkar people block 203.0.113.0/24 --for 1d --reason \"Spam.\"",
+            "  sahkar people blocks",
+            "  sahkar people unblock ID",
+            "  sahkar people reports                    reported responses, by donor",
+            "",
+            "Next step: 'sahkar lockdown' ends a raid."
+        })
+public final class PeopleCommand extends Subcommand {
+    private static final String PEOPLE = "/v1/people";
+    private static final String BLOCKS = "/v1/blocks";
+    private static final int DEFAULT_COUNT = 50;
+    private static final int DEFAULT_BLOCK_DAYS = 7;
+
+    /** Each action lists its options, because an ignored filter would select too many accounts. */
+    enum Action {
+        LIST("--invitation --since --search --role --suspended --first --count"),
+        TIER("--tier --reason"),
+        SUSPEND("--invitation --since --reason --block"),
+        REINSTATE("--invitation --since --reason"),
+        ADMIT("--invitation --since --reason"),
+        DELETE("--invitation --since --reason --block"),
+        BLOCK("--for --reason"),
+        UNBLOCK("--reason"),
+        BLOCKS(""),
+        REPORTS("");
+
+        private final String options;
+
+        Action(String options) {
+            this.options = options;
+        }
+
+        boolean takes(String option) {
+            return List.of(options.split(" ", -1)).contains(option);
+        }
+
+        @Override
+        public String toString() {
+            return name().toLowerCase(Locale.ROOT);
+        }
+    }
+
+    @Spec private CommandSpec spec = CommandSpec.create();
+
+    @Mixin private OperatorOptions operator = new OperatorOptions();
+
+    @Parameters(
+            index = "0",
+            paramLabel = "ACTION",
+            arity = "0..1",
+            defaultValue = "list",
+            description =
+                    "list (the default), tier, suspend, reinstate, admit, delete, block, unblock, blocks or reports.")
+    private Action action = Action.LIST;
+
+    @Parameters(
+            index = "1..*",
+            paramLabel = "WHAT",
+            description =
+                    "The accounts' names; block: an IP address or a network; unblock: a block's id.")
+    private List<String> arguments = List.of();
+
+    @Option(
+            names = "--invitation",
+            paramLabel = "ID",
+            description =
+                    "Select the accounts from this invitation; suspend and delete also revoke it.")
+    private String invitation = "";
+
+    @Option(
+            names = "--since",
+            paramLabel = "DURATION",
+            converter = TimeSpan.Converter.class,
+            description = "Select the guests who signed up within this time, such as 2h.")
+    private @Nullable TimeSpan since;
+
+    @Option(
+            names = "--reason",
+            paramLabel = "TEXT",
+            description =
+                    "suspend, block: the reason that those affected read. Otherwise: why you make this change, for the public record.")
+    private String reason = "";
+
+    @Option(
+            names = "--block",
+            paramLabel = "DURATION",
+            converter = TimeSpan.Converter.class,
+            description =
+                    "suspend, delete: also block the networks from which they signed up, for this long.")
+    private @Nullable TimeSpan block;
+
+    @Option(
+            names = "--for",
+            paramLabel = "DURATION",
+            converter = TimeSpan.Converter.class,
+            defaultValue = DEFAULT_BLOCK_DAYS + "d",
+            description = "block: how long the block lasts. Default: ${DEFAULT-VALUE}.")
+    private TimeSpan duration = new TimeSpan(TimeUnit.DAYS.toMillis(DEFAULT_BLOCK_DAYS));
+
+    @Option(
+            names = "--tier",
+            paramLabel = "TIER",
+            description = "tier: the new tier; 'sahkar policy' shows each tier's limits.")
+    private String tier = "";
+
+    @Option(
+            names = "--search",
+            paramLabel = "TEXT",
+            description = "list: only names that contain this text.")
+    private String search = "";
+
+    @Option(
+            names = "--role",
+            paramLabel = "ROLE",
+            description = "list: only guest, member, operator or service accounts.")
+    private String role = "";
+
+    @Option(names = "--suspended", description = "list: only suspended accounts.")
+    private boolean suspended;
+
+    @Option(names = "--first", paramLabel = "N", description = "list: skip this many accounts.")
+    private int first;
+
+    @Option(
+            names = "--count",
+            paramLabel = "N",
+            defaultValue = "" + DEFAULT_COUNT,
+            description = "list: the most accounts to show. Default: ${DEFAULT-VALUE}.")
+    private int count = DEFAULT_COUNT;
+
+    @Mixin private YesOption yes = new YesOption();
+
+    @Mixin private OutputOption output = new OutputOption();
+
+    @Override
+    public Integer call() throws IOException {
+        rejectUnusedArguments();
+        switch (action) {
+            case LIST -> list();
+            case TIER ->
+                    change(
+                            Map.of("tier", required(tier, "--tier TIER")),
+                            "Moved %s to the tier " + tier.replace("%", "%%"));
+            case SUSPEND -> change(Map.of("reason", requiredReason()), "Suspended %s");
+            case REINSTATE -> change(Map.of(), "Reinstated %s");
+            case ADMIT -> change(Map.of(), "Admitted %s");
+            case DELETE -> change(Map.of(), "Deleted %s");
+            case BLOCK -> block();
+            case UNBLOCK -> unblock();
+            case BLOCKS -> print(operator.http().get(BLOCKS), PeopleReport::blocks);
+            case REPORTS -> print(operator.http().get("/v1/reports"), PeopleReport::reports);
+        }
+        return ExitCode.OK;
+    }
+
+    private void rejectUnusedArguments() {
+        for (OptionSpec given : spec.commandLine().getParseResult().matchedOptions()) {
+            String option = given.longestName();
+            if (!action.takes(option)
+                    && Stream.of(Action.values()).anyMatch(other -> other.takes(option))) {
+                throw new CommandFailure(
+                        ExitCode.USAGE,
+                        "'sahkar people %s' does not take %s; see 'sahkar people --help'."
+                                .formatted(action, option));
+            }
+        }
+        if (!arguments.isEmpty()
+                && List.of(Action.LIST, Action.BLOCKS, Action.REPORTS).contains(action)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "'sahkar people %s' takes no argument; find an account with 'sahkar people --search NAME'."
+                            .formatted(action));
+        }
+    }
+
+    private void list() {
+        Map<String, Object> filter = guestFilter();
+        filter.put("search", search.strip());
+        filter.put("role", role.toLowerCase(Locale.ROOT));
+        filter.put("suspended", suspended ? "true" : "");
+        filter.put("first", first);
+        filter.put("count", count);
+        JsonNode page = operator.http().get(PEOPLE + query(filter));
+        output.print(out(), () -> page, () -> PeopleReport.people(page, first));
+    }
+
+    /** The values of {@code --invitation} and {@code --since}, as far as they were given. */
+    private Map<String, Object> guestFilter() {
+        Map<String, Object> filter = new LinkedHashMap<>();
+        if (!invitation.isBlank()) {
+            filter.put("invitation", InviteCommand.checkedId(invitation));
+        }
+        if (since != null) {
+            filter.put("since", unixSecondsBefore(since));
+        }
+        return filter;
+    }
+
+    /** The Unix time, in seconds, that lies this long before now. */
+    static long unixSecondsBefore(TimeSpan span) {
+        return Math.max(0, System.currentTimeMillis() - span.millis()) / 1_000;
+    }
+
+    private void change(Map<String, Object> fields, String result) throws IOException {
+        Map<String, Object> body = guestFilter();
+        if (!arguments.isEmpty()) {
+            body.put("names", arguments);
+        }
+        if (body.size() != 1) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    action == Action.TIER
+                            ? "Name the accounts, as in 'sahkar people tier NAME --tier TIER'."
+                            : "Select the accounts in one way: by name, with --invitation ID, or with --since 2h.");
+        }
+        if (action == Action.DELETE) {
+            yes.confirm(
+                    () ->
+                            "This permanently deletes %s, with their keys and machines."
+                                    .formatted(describe(body)),
+                    this::note);
+        }
+        body.putAll(fields);
+        if (block != null) {
+            body.put("block_seconds", seconds(block));
+        }
+        JsonNode changed =
+                operator.http()
+                        .post(
+                                PEOPLE
+                                        + "/"
+                                        + action
+                                        + (action == Action.SUSPEND ? "" : publicReason()),
+                                body);
+        output.print(out(), () -> changed, () -> PeopleReport.changed(changed, result));
+    }
+
+    private String describe(Map<String, Object> selection) {
+        if (!arguments.isEmpty()) {
+            return String.join(", ", arguments);
+        }
+        JsonNode page = operator.http().get(PEOPLE + query(selection) + "&role=guest&count=1");
+        return PeopleReport.count(page.path("total").asLong(0), "guest");
+    }
+
+    private void block() {
+        String network = onlyArgument("one IP address or network, such as 203.0.113.0/24");
+        JsonNode created =
+                operator.http()
+                        .post(
+                                BLOCKS,
+                                Map.of(
+                                        "network",
+                                        network,
+                                        "seconds",
+                                        seconds(duration),
+                                        "reason",
+                                        requiredReason()));
+        output.print(out(), () -> created, () -> PeopleReport.blocked(created));
+    }
+
+    private void unblock() {
+        String id = onlyArgument("one block's id, as 'sahkar people blocks' lists it");
+        JsonNode lifted = operator.http().delete(BLOCKS + "/" + encode(id) + publicReason());
+        output.print(out(), () -> lifted, () -> "Lifted the block %s.".formatted(id));
+    }
+
+    private void print(JsonNode list, Function<JsonNode, String> format) {
+        output.print(out(), () -> list.path("data"), () -> format.apply(list.path("data")));
+    }
+
+    private String onlyArgument(String description) {
+        return required(arguments.size() == 1 ? arguments.getFirst() : "", description);
+    }
+
+    private String requiredReason() {
+        return required(reason, "--reason TEXT, which those affected read");
+    }
+
+    private String required(String value, String description) {
+        if (value.isBlank()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "'sahkar people %s' needs %s.".formatted(action, description));
+        }
+        return value.strip();
+    }
+
+    private String publicReason() {
+        return query(Map.of("reason", reason.strip()));
+    }
+
+    private static long seconds(TimeSpan span) {
+        return Math.ceilDiv(span.millis(), 1_000);
+    }
+
+    /** Returns a query string without the empty values. */
+    private static String query(Map<String, Object> parameters) {
+        StringJoiner query = new StringJoiner("&", "?", "").setEmptyValue("");
+        parameters.forEach((name, value) -> {
+            if (!value.toString().isEmpty()) {
+                query.add(name + "=" + encode(value.toString()));
+            }
+        });
+        return query.toString();
+    }
+
+    private static String encode(String text) {
+        return URLEncoder.encode(text, StandardCharsets.UTF_8);
+    }
+}

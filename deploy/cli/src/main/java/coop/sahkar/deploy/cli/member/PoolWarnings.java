@@ -1,0 +1,67 @@
+package coop.sahkar.deploy.cli.member;
+
+import coop.sahkar.base.process.CommandFailure;
+import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.terminal.TerminalText;
+import java.util.ArrayList;
+import java.util.List;
+import tools.jackson.databind.JsonNode;
+
+/** What a user should read before sending text to a pool. */
+public final class PoolWarnings {
+    public static final String GUESTS_SERVE =
+            "Warning: machines of guests, for whom no member vouches, may serve these requests. Their owners can read, store and alter the text, so write as you would on a public forum.";
+
+    private PoolWarnings() {}
+
+    /**
+     * Returns the pool's notice and terms, and the warning for guests, to show before a sign-up.
+     */
+    public static List<String> beforeSignup(JsonNode about, boolean guest) {
+        List<String> lines = new ArrayList<>(labelled("Notice", about.path("notice")));
+        lines.addAll(labelled("Terms of use", about.path("terms")));
+        if (guest) {
+            lines.add(
+                    "Warning: donors, who may be strangers, can read, store and alter your prompts and the responses. Write as you would on a public forum.");
+            int idleDays = about.path("guest_idle_days").asInt(0);
+            if (idleDays > 0) {
+                lines.add(
+                        "A guest's account is deleted after %d days without use."
+                                .formatted(idleDays));
+            }
+        }
+        return lines;
+    }
+
+    /**
+     * Returns the pool's notice, and a warning if guests' workers may serve the caller.
+     *
+     * @param servedBy the request's own list; empty for the default of the key
+     */
+    public static List<String> beforeChat(PoolOptions pool, String apiKey, List<String> servedBy) {
+        String key = pool.keyOrSaved(apiKey);
+        PoolHttp http = pool.http(_ -> key);
+        List<String> lines = new ArrayList<>();
+        try {
+            JsonNode about = http.get("/v1/about");
+            lines.addAll(labelled("Notice", about.path("notice")));
+            if (servedBy.isEmpty()
+                    ? (key.isEmpty() ? about : http.get("/v1/account"))
+                            .path("guests_serve")
+                            .asBoolean(false)
+                    : servedBy.contains("@anyone")) {
+                lines.add(GUESTS_SERVE);
+            }
+        } catch (CommandFailure _) {
+            // The chat reports an unreachable pool or a refused key itself.
+        }
+        return lines;
+    }
+
+    private static List<String> labelled(String label, JsonNode text) {
+        return text.isString() && !text.asString().isEmpty()
+                ? List.of(label + ": " + TerminalText.escape(text.asString()))
+                : List.of();
+    }
+}
