@@ -38,7 +38,14 @@ final class Layout {
         this.models = ModelAllocation.of(input);
         input.workers().stream()
                 .sorted(Comparator.comparing(PlanWorker::id))
-                .forEachOrdered(this::seed);
+                .forEachOrdered(spec ->
+                        workers.add(
+                                seed(
+                                        input,
+                                        models,
+                                        spec,
+                                        workers.size(),
+                                        active.assigned(spec.id()))));
         models().forEach(model -> model.reconnectOrphans(workers));
         this.chains = new PrimaryChains(input, active, workers);
         models().forEach(chains::choose);
@@ -76,18 +83,21 @@ final class Layout {
     }
 
     /**
-     * Adds a worker with the shards that it can keep. A serving shard is kept despite earlier
-     * failures. A disconnected worker keeps all, because its GPU memory is unknown.
+     * Returns a worker with the assigned shards that it can keep. A serving shard is kept despite
+     * earlier failures. A disconnected worker keeps all, because its GPU memory is unknown.
      */
-    private void seed(PlanWorker spec) {
-        List<AssignedShard> assigned = active.assigned(spec.id());
+    static WorkerAllocation seed(
+            PlanInput input,
+            Map<String, ModelAllocation> models,
+            PlanWorker spec,
+            int index,
+            List<AssignedShard> assigned) {
         assigned.removeIf(shard -> !models.containsKey(shard.modelId()));
         assigned.sort(Comparator.comparing(shard -> !spec.serves(shard)));
         WorkerAllocation worker =
-                new WorkerAllocation(spec, workers.size(), assigned, input.spareDiskBytes(spec));
-        workers.add(worker);
+                new WorkerAllocation(spec, index, assigned, input.spareDiskBytes(spec));
         for (AssignedShard shard : assigned) {
-            ModelAllocation model = model(shard.modelId());
+            ModelAllocation model = Objects.requireNonNull(models.get(shard.modelId()));
             int cells = model.plannedCells(shard);
             long bytes = model.costs().memoryBytes(shard.span(), cells, worker);
             if ((spec.serves(shard) || worker.mayKeep(model, shard.span()))
@@ -95,6 +105,7 @@ final class Layout {
                 model.assign(worker, shard.span(), cells);
             }
         }
+        return worker;
     }
 
     /** Adds the spares, and sizes the KV caches. */

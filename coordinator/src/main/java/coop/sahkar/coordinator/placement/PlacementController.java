@@ -1,12 +1,15 @@
 package coop.sahkar.coordinator.placement;
 
-import com.google.common.collect.Maps;
+import com.google.common.collect.Sets;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.ForgetWorker;
@@ -22,10 +25,10 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which placement commands to propose. It is polled with snapshots of the pool. Once they
- * have settled, so that workers which start together cause one change, it takes a {@link Step}
- * towards the {@link Target}, and proposes it if it passes the {@link ProposalCheck}. Every
- * coordinator does this, in order to explain shortfalls and waits; only the leader proposes.
+ * Decides which placement commands to propose. It is polled with snapshots of the pool. It proposes
+ * the steps of a {@link Planner}, which sees only members' workers if a {@link GuestPlanner} adds
+ * the guests. Every coordinator does this, in order to explain shortfalls and waits; only the
+ * leader proposes.
  *
  * <p>Deterministic: no threads, clock or log. The caller submits the returned commands and need not
  * report the result, which shows in the next snapshot.
@@ -48,22 +51,17 @@ public final class PlacementController {
     /** The minimum time an offline worker stays registered, however full the pool is. */
     static final long MIN_FORGET_AFTER_MILLIS = 60_000;
 
-    private final ReportHistory history = new ReportHistory();
-    private final LoadOrderBuilder orderBuilder = new LoadOrderBuilder();
-    private final ObservedSpeeds speeds = new ObservedSpeeds();
-    private final TargetKeeper keeper = new TargetKeeper();
     private final SortedMap<String, Long> goneSinceMillis = new TreeMap<>();
-    private final WaitStarts starts;
-    private final AbsenceGrace absences;
+    private final SortedMap<String, Long> waitStarts;
     private final Consumer<String> onRefusal;
-    private @Nullable PlanInput lastInput;
-    private @Nullable PlanInput lastSeen;
-    private SortedMap<String, String> reasons = new TreeMap<>();
-    private long changedAtMillis;
-    private long unsettledSinceMillis;
+    private final Planner planner;
+
+    /** Null in a pool without guests, and in one whose requests need no consent to use them. */
+    private @Nullable GuestPlanner guests;
+
+    private @Nullable WorkerStandings standings;
     private Placement proposed = Placement.EMPTY;
     private long retryAtMillis;
-    private boolean refused;
 
     /**
      * Creates a controller.
@@ -72,8 +70,8 @@ public final class PlacementController {
      * @param onRefusal receives the violation of each step that it refuses to propose
      */
     public PlacementController(SortedMap<String, Long> waitStarts, Consumer<String> onRefusal) {
-        this.starts = new WaitStarts(waitStarts);
-        this.absences = new AbsenceGrace(starts);
+        this.waitStarts = waitStarts;
+        this.planner = new Planner(new WaitStarts(waitStarts, ""), onRefusal);
         this.onRefusal = onRefusal;
     }
 
@@ -88,48 +86,52 @@ public final class PlacementController {
      * @param barred their ids; they lend no memory, but others may download from their disks
      */
     public List<Command> decide(PlacementSnapshot snapshot, Set<String> barred) {
-        List<WorkerPresence> workers = List.copyOf(snapshot.presence().values());
-        history.observe(snapshot, workers);
-        observeGone(snapshot, workers);
-        PlanInput claimed =
-                absences.apply(PlanInputBuilder.build(snapshot, barred, history), snapshot);
-        speeds.observe(claimed, snapshot);
-        lastInput = speeds.latest(claimed).withDistances(snapshot.distances());
-        PlanInput input = speeds.steady(claimed);
+        observeGone(snapshot);
+        Optional<SortedMap<String, List<AssignedShard>>> next = plan(snapshot, barred);
         List<Command> proposals = new ArrayList<>();
-        LoadOrder order = orderBuilder.build(snapshot, workers, draining(), reasons.keySet());
-        if (isSettled(input, snapshot.nowMillis())) {
-            advance(input, order, snapshot);
-            if (keeper.step().assignments().equals(input.current().assignments())) {
-                refused = false;
-                starts.endIf(
-                        WaitStarts.Kind.SESSIONS,
-                        id -> !moves().containsKey(id) && input.allReporting());
-            } else if (snapshot.isLeader()) {
-                propose(input, snapshot, proposals);
-            } else {
-                refused =
-                        ProposalCheck.violation(input, nextPlacement(input), snapshot::mayUnload)
-                                .isPresent();
-            }
-        }
         if (snapshot.isLeader()) {
+            next.ifPresent(assignments -> propose(assignments, snapshot, proposals));
             forgetOfflineWorkers(snapshot, proposals);
         }
         return proposals;
     }
 
+    /** Returns the next assignments; empty until the inputs have settled. */
+    private Optional<SortedMap<String, List<AssignedShard>>> plan(
+            PlacementSnapshot snapshot, Set<String> barred) {
+        Set<String> guestIds = snapshot.guests(() -> standings(snapshot.state()));
+        if (!guestIds.isEmpty()) {
+            guests = guests == null ? new GuestPlanner(planner, waitStarts, onRefusal) : guests;
+            return guests.plan(snapshot, barred, guestIds);
+        }
+        if (guests != null) {
+            guests = null;
+            GuestPlanner.endWaits(waitStarts);
+            planner.invalidateTarget();
+        }
+        PlanInput input = planner.observe(snapshot, barred);
+        if (!planner.isSettled(input, snapshot.nowMillis())) {
+            return Optional.empty();
+        }
+        planner.advance(input, snapshot);
+        return Optional.of(planner.assignments());
+    }
+
+    private WorkerStandings standings(PoolState state) {
+        if (standings == null || !standings.holdFor(state)) {
+            standings = new WorkerStandings(state);
+        }
+        return standings;
+    }
+
     /** Returns why models cannot be fully placed, by model id. */
     public SortedMap<String, String> shortfalls() {
-        return keeper.target().shortfalls();
+        return target().shortfalls();
     }
 
     /** Returns what each model that is off its target does or waits for, by model id. */
     public Map<String, Move> moves() {
-        return refused
-                ? Maps.transformValues(
-                        keeper.step().moves(), move -> new Move(move.goal(), Move.State.REFUSED, 0))
-                : keeper.step().moves();
+        return guests == null ? planner.moves() : guests.byModel(Planner::moves);
     }
 
     /**
@@ -137,134 +139,87 @@ public final class PlacementController {
      * unavailable, and for replacements that would shorten a context.
      */
     public SortedMap<String, String> reasons() {
-        return reasons;
+        return guests == null ? planner.reasons() : guests.byModel(Planner::reasons);
     }
 
     /**
      * Returns the ids of the models that accept no new requests, until their responses have ended.
      */
     public Set<String> draining() {
-        return keeper.step().draining();
+        Set<String> own = planner.step().draining();
+        return guests == null ? own : Sets.union(own, guests.overflow().step().draining());
     }
 
     /**
      * Returns, by worker id, the shards that the target lacks and that only their sessions keep.
      */
     public Map<String, List<ShardKey>> outgoing() {
-        Set<String> waiting = Maps.filterValues(moves(), Move::waitsForSessions).keySet();
-        Map<String, List<ShardKey>> outgoing = new TreeMap<>();
-        if (!waiting.isEmpty()) {
-            keeper.step()
-                    .assignments()
-                    .forEach((workerId, shards) ->
-                            shards.stream()
-                                    .filter(shard ->
-                                            waiting.contains(shard.modelId())
-                                                    && !target().shardsOf(workerId).contains(shard))
-                                    .forEach(shard ->
-                                            outgoing.computeIfAbsent(
-                                                            workerId, _ -> new ArrayList<>())
-                                                    .add(
-                                                            new ShardKey(
-                                                                    shard.modelId(),
-                                                                    shard.span()))));
-        }
-        return outgoing;
+        return guests == null ? planner.outgoing() : guests.byWorker(Planner::outgoing);
     }
 
     /** Returns why replacements have given up their memory, by model id. */
     public Map<String, ReplacementFailure> failedReplacements() {
-        return orderBuilder.failedReplacements();
+        return guests == null
+                ? planner.failedReplacements()
+                : guests.byModel(Planner::failedReplacements);
     }
 
     /** Returns the shards that each worker should download ahead of a change, by worker id. */
     public SortedMap<String, List<HeldShard>> prefetches() {
-        return keeper.step().prefetches();
+        return guests == null
+                ? planner.step().prefetches()
+                : guests.byWorker(one -> one.step().prefetches());
     }
 
     Target target() {
-        return keeper.target();
+        return guests == null ? planner.target() : guests.target();
     }
 
     /** Returns, by model id, each context that is below the wanted one for lack of memory. */
     public SortedMap<String, Target.ShortContext> shortContexts() {
-        return keeper.target().shortContexts();
+        return target().shortContexts();
     }
 
-    /** Returns the planner's input for the last snapshot; null before the first. */
+    /**
+     * Returns the planner's input for the last snapshot; null before the first. It has guests only
+     * while no member's worker is online.
+     */
     public @Nullable PlanInput lastInput() {
-        return lastInput;
+        PlanInput own = planner.latestInput();
+        return guests != null && own != null && own.workers().isEmpty()
+                ? guests.overflow().latestInput()
+                : own;
     }
 
     /** Returns the number of targets computed so far. */
     public long plansMade() {
-        return keeper.targetsMade();
+        return planner.targetsMade();
     }
 
-    private boolean isSettled(PlanInput view, long now) {
-        if (!view.equals(lastSeen)) {
-            if (lastSeen == null || keeper.hasSeen(lastSeen)) {
-                unsettledSinceMillis = now;
-            }
-            changedAtMillis = now;
-            lastSeen = view;
-        }
-        return now - changedAtMillis >= DEBOUNCE_MILLIS
-                || now - unsettledSinceMillis >= MAX_DEBOUNCE_MILLIS;
-    }
-
-    private void advance(PlanInput input, LoadOrder order, PlacementSnapshot snapshot) {
-        long now = snapshot.unixMillis();
-        long before = keeper.targetsMade();
-        Map<String, Long> since = starts.of(WaitStarts.Kind.SESSIONS);
-        keeper.update(
-                input,
-                order,
-                new Activity(now, history.uses(), since, absences.deadlines()),
-                snapshot);
-        moves().forEach((id, move) -> {
-            if (move.waitsForSessions()) {
-                starts.start(WaitStarts.Kind.SESSIONS, id, now);
-            }
-        });
-        if (keeper.targetsMade() > before) {
-            reasons = ShortfallMessages.explainUnavailable(input);
-            reasons.putAll(Replacements.explainLostContexts(snapshot.state(), keeper.target()));
-            reasons.putAll(shortfalls());
-        }
-    }
-
-    private void propose(PlanInput input, PlacementSnapshot snapshot, List<Command> proposals) {
-        Placement next = nextPlacement(input);
-        boolean repeated = next.equals(proposed);
-        if (repeated && snapshot.nowMillis() < retryAtMillis) {
+    private void propose(
+            SortedMap<String, List<AssignedShard>> assignments,
+            PlacementSnapshot snapshot,
+            List<Command> proposals) {
+        Placement current = snapshot.state().placement();
+        if (assignments.equals(current.assignments())) {
             return;
         }
-        proposed = next;
-        retryAtMillis = snapshot.nowMillis() + RETRY_MILLIS;
-        Optional<String> violation = ProposalCheck.violation(input, next, snapshot::mayUnload);
-        refused = violation.isPresent();
-        if (!refused) {
+        Placement next = new Placement(current.generation() + 1, current.generation(), assignments);
+        if (!next.equals(proposed) || snapshot.nowMillis() >= retryAtMillis) {
+            proposed = next;
+            retryAtMillis = snapshot.nowMillis() + RETRY_MILLIS;
             proposals.add(new AdoptPlacement(next));
-        } else if (!repeated) {
-            onRefusal.accept(
-                    "placement %d %s".formatted(next.generation(), violation.orElseThrow()));
         }
     }
 
-    private Placement nextPlacement(PlanInput input) {
-        long parent = input.current().generation();
-        return new Placement(parent + 1, parent, keeper.step().assignments());
-    }
-
-    private void observeGone(PlacementSnapshot snapshot, List<WorkerPresence> workers) {
+    private void observeGone(PlacementSnapshot snapshot) {
         goneSinceMillis
                 .keySet()
                 .removeIf(id -> {
                     WorkerPresence worker = snapshot.presence().get(id);
                     return worker == null || worker.state() != State.GONE;
                 });
-        for (WorkerPresence worker : workers) {
+        for (WorkerPresence worker : snapshot.presence().values()) {
             if (worker.state() == State.GONE) {
                 goneSinceMillis.putIfAbsent(worker.workerId(), snapshot.nowMillis());
             }

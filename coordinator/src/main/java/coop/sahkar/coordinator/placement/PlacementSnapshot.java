@@ -1,10 +1,16 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.Maps;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.SortedSet;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 
 /**
@@ -35,6 +41,39 @@ public record PlacementSnapshot(
     boolean awaitsWorkers() {
         return presence.values().stream()
                 .anyMatch(one -> one.state() == WorkerPresence.State.AWAITED);
+    }
+
+    /**
+     * Returns the ids of the guests' workers that are online or have shards, if requests need
+     * consent to use them.
+     */
+    Set<String> guests(Supplier<WorkerStandings> cache) {
+        if (!state.accounts().access().guests().needConsent()) {
+            return Set.of();
+        }
+        WorkerStandings standings = cache.get();
+        Set<String> ids = new TreeSet<>(state.placement().assignments().keySet());
+        ids.addAll(
+                Maps.filterValues(presence, one -> one.state() != WorkerPresence.State.GONE)
+                        .keySet());
+        ids.removeIf(id -> !standings.isStranger(id));
+        return ids;
+    }
+
+    /** Returns a copy without the reports of these workers. */
+    PlacementSnapshot without(Set<String> workerIds) {
+        SortedMap<String, WorkerPresence> others = new TreeMap<>(presence);
+        others.keySet().removeAll(workerIds);
+        return new PlacementSnapshot(
+                state,
+                others,
+                modelsWithoutSource,
+                isLeader,
+                nowMillis,
+                distances,
+                unixMillis,
+                modelsInOutage,
+                resumesAtMillis);
     }
 
     boolean mayUnload(String modelId) {

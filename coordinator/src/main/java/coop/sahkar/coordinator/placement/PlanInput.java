@@ -1,12 +1,18 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.BiPredicate;
+import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 
 /**
  * All inputs of the planner.
@@ -163,6 +169,47 @@ public record PlanInput(
         return holdsUnloaded && worker.diskBytes() > 0
                 ? worker.diskBytes() - stored
                 : Long.MAX_VALUE;
+    }
+
+    PlanInput withEachWorker(UnaryOperator<PlanWorker> change) {
+        return with(
+                workers.stream().map(change).toList(),
+                leaving.stream().map(change).toList(),
+                models);
+    }
+
+    /** Returns the input as if only these models, by id, were published. */
+    PlanInput restrictedTo(Predicate<String> modelIds) {
+        List<PlanModel> some = models.stream().filter(model -> modelIds.test(model.id())).toList();
+        Placement placement = withShards((_, shard) -> modelIds.test(shard.modelId())).current;
+        return new PlanInput(
+                workers,
+                leaving,
+                some,
+                placement,
+                kvPositions,
+                minKvPositions,
+                distances,
+                some,
+                untuned);
+    }
+
+    /** Returns a copy whose placement has only these shards, by worker id, and no generation. */
+    PlanInput withShards(BiPredicate<String, AssignedShard> visible) {
+        SortedMap<String, List<AssignedShard>> kept = new TreeMap<>(current.assignments());
+        kept.replaceAll(
+                (id, shards) -> shards.stream().filter(shard -> visible.test(id, shard)).toList());
+        kept.values().removeIf(List::isEmpty);
+        return new PlanInput(
+                workers,
+                leaving,
+                models,
+                new Placement(0, 0, kept),
+                kvPositions,
+                minKvPositions,
+                distances,
+                published,
+                untuned);
     }
 
     PlanInput withWorkers(List<PlanWorker> newWorkers) {

@@ -32,6 +32,7 @@ import java.util.stream.Stream;
  * @param gpus the GPU memory it contributes in addition
  * @param traits its capabilities and its schedule
  * @param corrections what was measured of its speed, by model id
+ * @param reservedBytes the memory it contributes in addition, which another {@link Planner} uses
  */
 public record PlanWorker(
         String id,
@@ -45,7 +46,8 @@ public record PlanWorker(
         long diskBytes,
         GpuMemory gpus,
         WorkerTraits traits,
-        SortedMap<String, Correction> corrections) {
+        SortedMap<String, Correction> corrections,
+        long reservedBytes) {
     /** llama.cpp pads a KV cache up to a multiple of at most this many cells. */
     private static final int KV_CELL_PADDING = 256;
 
@@ -53,6 +55,36 @@ public record PlanWorker(
         onDisk = List.copyOf(onDisk);
         serving = List.copyOf(serving);
         failed = List.copyOf(failed);
+    }
+
+    /** Creates a worker without reserved memory. */
+    public PlanWorker(
+            String id,
+            long memoryBytes,
+            long bytesPerSecond,
+            LlamaRelease release,
+            List<AssignedShard> serving,
+            List<AssignedShard> failed,
+            boolean reporting,
+            List<HeldShard> onDisk,
+            long diskBytes,
+            GpuMemory gpus,
+            WorkerTraits traits,
+            SortedMap<String, Correction> corrections) {
+        this(
+                id,
+                memoryBytes,
+                bytesPerSecond,
+                release,
+                serving,
+                failed,
+                reporting,
+                onDisk,
+                diskBytes,
+                gpus,
+                traits,
+                corrections,
+                0);
     }
 
     /** Creates a single-stage worker that serves nothing yet. */
@@ -97,7 +129,12 @@ public record PlanWorker(
 
     Hardware hardware() {
         KvMode mode = KvMode.usualFor(traits::has);
-        return new Hardware(lentBytes(), gpus.bytes(), bytesPerSecond, gpus.bytesPerSecond(), mode);
+        return new Hardware(
+                lentBytes() + reservedBytes,
+                gpus.bytes(),
+                bytesPerSecond,
+                gpus.bytesPerSecond(),
+                mode);
     }
 
     /** Returns the correction for a model; without one, that for another. */
@@ -109,7 +146,9 @@ public record PlanWorker(
 
     /** Returns the memory that a shard takes on it. */
     long memoryFor(ModelFootprint model, Span span, int kvCells) {
-        KvMode mode = model.modeFor(span, kvCells, lentBytes(), KvMode.usualFor(traits::has));
+        KvMode mode =
+                model.modeFor(
+                        span, kvCells, lentBytes() + reservedBytes, KvMode.usualFor(traits::has));
         return model.memoryBytes(span, kvCells, mode)
                 + (mayHave(Capability.LAZY_TABLES) ? 0 : model.lazyBytes(span));
     }
@@ -131,6 +170,30 @@ public record PlanWorker(
 
     boolean diskHolds(long bytes) {
         return diskBytes == 0 || bytes <= diskBytes;
+    }
+
+    /**
+     * Returns a copy with less memory and disk space. Shards fill a GPU in the order of their
+     * loads, so a worker that reserves part of its GPU offers only the rest of that.
+     */
+    PlanWorker reserve(long bytes, long storedBytes) {
+        long host = bytes > 0 && gpus.bytes() > 0 ? 0 : Math.max(0, memoryBytes - bytes);
+        GpuMemory gpu = new GpuMemory(Math.max(0, gpus.bytes() - bytes), gpus.bytesPerSecond());
+        long disk = diskBytes == 0 ? 0 : Math.max(1, diskBytes - storedBytes);
+        return new PlanWorker(
+                id,
+                host,
+                bytesPerSecond,
+                release,
+                serving,
+                failed,
+                reporting,
+                onDisk,
+                disk,
+                gpu,
+                traits,
+                corrections,
+                reservedBytes + lentBytes() - host - gpu.bytes());
     }
 
     PlanWorker withCorrections(SortedMap<String, Correction> measured) {
@@ -167,6 +230,7 @@ public record PlanWorker(
                 diskBytes,
                 newGpus,
                 newTraits,
-                newCorrections);
+                newCorrections,
+                reservedBytes);
     }
 }

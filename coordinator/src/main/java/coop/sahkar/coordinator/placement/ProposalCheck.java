@@ -4,6 +4,7 @@ import com.google.common.collect.LinkedListMultimap;
 import com.google.common.collect.ListMultimap;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,25 +37,41 @@ public final class ProposalCheck {
         }
     }
 
-    /** Describes the first rule that a placement breaks; empty if it is safe. */
+    /**
+     * Describes the first rule that a placement breaks; empty if it is safe. Guests' shards neither
+     * replace a route of the members nor must outlast one.
+     */
     public static Optional<String> violation(PlacementSnapshot snapshot, Placement next) {
-        PlanInput input = PlanInputBuilder.build(snapshot, Set.of(), new ReportHistory());
-        return violation(input, next, snapshot::mayUnload);
+        Set<String> guests = snapshot.guests(() -> new WorkerStandings(snapshot.state()));
+        PlanInput all = PlanInputBuilder.build(snapshot, Set.of(), new ReportHistory());
+        if (guests.isEmpty()) {
+            return violation(all, next, snapshot::mayUnload);
+        }
+        PlanInput members =
+                PlanInputBuilder.build(snapshot.without(guests), Set.of(), new ReportHistory());
+        return new ProposalCheck(all, next)
+                .overcommitment()
+                .or(() -> violation(members, next, snapshot::mayUnload));
     }
 
     static Optional<String> violation(
             PlanInput input, Placement next, Predicate<String> mayUnload) {
         ProposalCheck check = new ProposalCheck(input, next);
-        for (Replica replica : check.added) {
-            PlanWorker worker = check.active.worker(replica);
-            if (!check.active.fitsMemory(worker, next.of(worker.id()))) {
-                return Optional.of("assigns %s more than it lends".formatted(worker.id()));
-            }
-        }
-        return input.published().stream()
-                .filter(model ->
-                        check.byModel.containsKey(model.id()) || !mayUnload.test(model.id()))
-                .flatMap(model -> check.violation(model).stream())
+        return check.overcommitment()
+                .or(() ->
+                        input.published().stream()
+                                .filter(model ->
+                                        check.byModel.containsKey(model.id())
+                                                || !mayUnload.test(model.id()))
+                                .flatMap(model -> check.violation(model).stream())
+                                .findFirst());
+    }
+
+    private Optional<String> overcommitment() {
+        return added.stream()
+                .map(active::worker)
+                .filter(worker -> !active.fitsMemory(worker, next.of(worker.id())))
+                .map(worker -> "assigns %s more than it lends".formatted(worker.id()))
                 .findFirst();
     }
 

@@ -161,6 +161,11 @@ final class TargetKeeper {
         return all;
     }
 
+    /** Makes the next update treat the pool as changed. */
+    void invalidate() {
+        lastInput = null;
+    }
+
     Target target() {
         return target;
     }
@@ -171,9 +176,5 @@ final class TargetKeeper {
 
     long targetsMade() {
         return targetsMade;
-    }
-
-    boolean hasSeen(PlanInput input) {
-        return input.equals(lastInput);
     }
 }

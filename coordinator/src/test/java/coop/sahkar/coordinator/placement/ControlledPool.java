@@ -28,6 +28,7 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -56,6 +57,7 @@ final class ControlledPool {
     final SortedMap<String, ModelRecord> models = new TreeMap<>();
     final SortedSet<String> withoutSource = new TreeSet<>();
     final SortedSet<String> inOutage = new TreeSet<>();
+    final SortedSet<String> guests = new TreeSet<>();
     final List<Object> trace = new ArrayList<>();
     private final SortedMap<String, Long> waitStarts = new TreeMap<>();
     PlacementController controller = new PlacementController(waitStarts, Assertions::fail);
@@ -192,6 +194,15 @@ final class ControlledPool {
         return machine;
     }
 
+    Machine joinAsGuest(String id, double gigabytes, int gigabytesPerSecond) {
+        guests.add(id);
+        return join(id, gigabytes, gigabytesPerSecond);
+    }
+
+    List<Machine> members() {
+        return machines.values().stream().filter(machine -> !guests.contains(machine.id)).toList();
+    }
+
     /** Publishes a pinned model, and returns its id. A layer has 1 GB, and 0.27 GB of KV cache. */
     String publish(String name, int layers, int minStages) {
         ModelManifest manifest =
@@ -257,9 +268,12 @@ final class ControlledPool {
     private void decide() {
         for (Command command : controller.decide(snapshot())) {
             if (command instanceof Command.AdoptPlacement(Placement next)) {
-                placement = next;
                 trace.add(next.assignments());
                 trace.add(controller.moves());
+                if (!guests.isEmpty()) {
+                    ProposalCheck.violation(snapshot(), next).ifPresent(Assertions::fail);
+                }
+                placement = next;
             }
         }
     }
@@ -273,7 +287,15 @@ final class ControlledPool {
                 PoolStateFixture.of(
                         Policy.DEFAULT, records, models, placement, new TreeMap<>(), List.of());
         return new PlacementSnapshot(
-                state, presence, withoutSource, true, now, distances, now, inOutage, _ -> 0);
+                guests.isEmpty() ? state : PoolStateFixture.withGuests(state, guests),
+                presence,
+                withoutSource,
+                true,
+                now,
+                distances,
+                now,
+                inOutage,
+                _ -> 0);
     }
 
     void run(int ticks, int seconds) {
@@ -291,8 +313,12 @@ final class ControlledPool {
 
     /** Returns the context that the connected machines serve; 0 for none. */
     int context(String modelId) {
+        return context(modelId, machines.values());
+    }
+
+    int context(String modelId, Collection<Machine> some) {
         Map<Span, Integer> cells = new TreeMap<>();
-        for (Machine machine : machines.values()) {
+        for (Machine machine : some) {
             machine.shards.forEach((shard, phase) -> {
                 if (phase == Phase.SERVING && shard.modelId().equals(modelId)) {
                     cells.merge(shard.span(), Math.min(CONTEXT, shard.kvCells()), Math::max);

@@ -3,21 +3,29 @@ package coop.sahkar.coordinator.placement;
 import static coop.sahkar.coordinator.placement.ControlledPool.GB;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.common.collect.Maps;
 import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.placement.ControlledPool.Machine;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelUsage;
+import coop.sahkar.proto.Span;
 import coop.sahkar.testing.SeededTest;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Random histories of a pool. No proposal may be refused, no wait may be overdue or renewed, and
@@ -28,6 +36,9 @@ class PlacementHistoryTest {
     private static final int HISTORIES_PER_SEED = 100;
     private static final int EVENTS = 10;
     private static final int MAX_MACHINES = 6;
+    private static final int GUEST_HISTORIES_PER_SEED = 25;
+    private static final int MAX_GUESTS = 4;
+    private static final int WARM_UP_TICKS = 8;
     private static final long LAG_MILLIS = PlacementController.MAX_DEBOUNCE_MILLIS;
 
     private enum Event {
@@ -49,6 +60,21 @@ class PlacementHistoryTest {
         SOURCE
     }
 
+    private enum GuestEvent {
+        JOIN,
+        CRASH,
+        LEAVE,
+        RETURN,
+        DISCONNECT,
+        BUSY,
+        STALL,
+        FAIL,
+        CLAIM_FILES,
+        CLAIM_DEMAND,
+        CLAIM_TIMES,
+        CLAIM_SCHEDULE
+    }
+
     @SeededTest(fixed = 10, campaign = 1_000)
     void everyStepIsSafeAndThePoolSettles(int seed) {
         for (int i = 0; i < HISTORIES_PER_SEED; i++) {
@@ -56,10 +82,39 @@ class PlacementHistoryTest {
         }
     }
 
+    /**
+     * Runs each history with and without guests. The members' shards must be the same at every
+     * tick, until some model is too large for the members and may take their free memory.
+     */
+    @SeededTest(fixed = 6, campaign = 400)
+    void guestsChangeNothingForMembers(int seed) {
+        for (int i = 0; i < GUEST_HISTORIES_PER_SEED; i++) {
+            runWithAndWithoutGuests((long) seed * GUEST_HISTORIES_PER_SEED + i);
+        }
+    }
+
+    static void runWithAndWithoutGuests(long number) {
+        History alone = new History(number);
+        History withGuests = new History(number);
+        traced(number, alone, () -> alone.runWithGuests(null));
+        traced(
+                number,
+                withGuests,
+                () -> {
+                    withGuests.runWithGuests(new SplittableRandom(~number));
+                    assertThat(withGuests.membersShards.subList(0, alone.ticksWithoutShortfall))
+                            .isEqualTo(alone.membersShards.subList(0, alone.ticksWithoutShortfall));
+                });
+    }
+
     static void run(long number) {
         History history = new History(number);
+        traced(number, history, history::run);
+    }
+
+    private static void traced(long number, History history, Runnable body) {
         try {
-            history.run();
+            body.run();
         } catch (AssertionError | RuntimeException e) {
             String trace =
                     history.pool.trace.stream()
@@ -76,27 +131,137 @@ class PlacementHistoryTest {
         final SplittableRandom random;
         final Map<String, Long> waitingSince = new TreeMap<>();
 
+        final List<Map<String, List<AssignedShard>>> membersShards = new ArrayList<>();
+        int ticksWithoutShortfall;
+
         History(long number) {
             random = new SplittableRandom(number);
         }
 
         void run() {
+            start();
+            pool.settle();
+            runEvents(seconds -> checkMoves(pool.tick(seconds)));
+            calmAll();
+            checkSettles();
+        }
+
+        /**
+         * Runs the members' events, and between them those of guests, unless their source is null.
+         */
+        void runWithGuests(@Nullable SplittableRandom guestRandom) {
+            start();
+            IntConsumer tick =
+                    seconds -> {
+                        if (guestRandom != null) {
+                            guestEvent(guestRandom);
+                        }
+                        checkMoves(pool.tick(seconds));
+                        boolean fits =
+                                pool.controller.shortfalls().isEmpty()
+                                        && ticksWithoutShortfall == membersShards.size();
+                        ticksWithoutShortfall += fits ? 1 : 0;
+                        membersShards.add(
+                                Maps.filterKeys(
+                                        pool.placement.assignments(),
+                                        id -> !pool.guests.contains(id)));
+                    };
+            IntStream.range(0, WARM_UP_TICKS).forEach(_ -> tick.accept(60));
+            runEvents(tick);
+            calmAll();
+            // A model does not overflow while a member may be rebooting.
+            pool.tick(1);
+            pool.tick((int) (AbsenceGrace.MAX_MILLIS / 1000));
+            checkSettles();
+            checkMembersServeWhatTheyCanHold();
+        }
+
+        private void checkMembersServeWhatTheyCanHold() {
+            PlanInput input = Objects.requireNonNull(pool.controller.lastInput());
+            input =
+                    input.withWorkers(
+                            input.workers().stream()
+                                    .filter(worker -> !pool.guests.contains(worker.id()))
+                                    .toList());
+            if (Target.of(input).shortfalls().isEmpty()) {
+                pool.models.values().stream()
+                        .filter(ModelRecord::pinned)
+                        .forEach(model ->
+                                assertThat(pool.context(model.id(), pool.members()))
+                                        .as("the members' context of %s", model.id())
+                                        .isPositive());
+            }
+        }
+
+        private void guestEvent(SplittableRandom source) {
+            GuestEvent event =
+                    pool.guests.isEmpty()
+                            ? GuestEvent.JOIN
+                            : pick(List.of(GuestEvent.values()), source);
+            Machine guest =
+                    event == GuestEvent.JOIN && pool.guests.size() < MAX_GUESTS
+                            ? pool.joinAsGuest(
+                                    "g" + pool.guests.size(),
+                                    pick(List.of(3, 6, 1_000_000), source),
+                                    pick(List.of(1, 50, 1_000_000), source))
+                            : Objects.requireNonNull(pool.machines.get(pick(pool.guests, source)));
+            pool.trace.add(List.of(event, guest.id, guest.record.memoryBytes()));
+            switch (event) {
+                case JOIN ->
+                        guest.traits = source.nextInt(3) == 0 ? WorkerTraits.NONE : guest.traits;
+                case CRASH -> guest.stop();
+                case LEAVE -> guest.state = guest.isOnline() ? State.LEAVING : guest.state;
+                case RETURN -> guest.state = State.CONNECTED;
+                case DISCONNECT -> guest.state = State.DISCONNECTED;
+                case BUSY -> {
+                    guest.sessions = 1;
+                    guest.cachedTokens = 16_000;
+                }
+                case STALL -> guest.stalled = !guest.stalled;
+                case FAIL -> guest.failing = !guest.failing;
+                case CLAIM_FILES ->
+                        pool.models.forEach((id, model) ->
+                                guest.files.add(
+                                        new HeldShard(
+                                                id, new Span(0, model.manifest().blockCount()))));
+                case CLAIM_DEMAND -> {
+                    guest.rowsComputed += 1_000_000_000;
+                    guest.finish(1_000, new Turn(0, 16_000, 1));
+                }
+                case CLAIM_TIMES -> {
+                    guest.sessions = 1;
+                    guest.layerNanos = 1e12;
+                }
+                case CLAIM_SCHEDULE ->
+                        guest.traits = guest.traits.withSchedule(source.nextBoolean(), 1);
+            }
+        }
+
+        private void start() {
             int regions = 1 + random.nextInt(3);
             pool.distances =
                     (from, to) ->
                             from.hashCode() % regions == to.hashCode() % regions ? 300 : 20_000;
             publish();
             IntStream.rangeClosed(0, random.nextInt(3)).forEach(_ -> join());
-            pool.settle();
+        }
+
+        private void runEvents(IntConsumer tick) {
             for (int i = 0; i < EVENTS; i++) {
-                happen(pick(List.of(Event.values())), pick(pool.machines.values()));
+                happen(pick(List.of(Event.values())), pick(pool.members()));
                 for (int ticks = random.nextInt(4); ticks > 0; ticks--) {
-                    checkMoves(pool.tick(pick(List.of(2, 2, 30, 400))));
+                    tick.accept(pick(List.of(2, 2, 30, 400)));
                 }
             }
+        }
+
+        private void calmAll() {
             pool.trace.add("the events stop");
             pool.inOutage.clear();
             pool.machines.values().forEach(History::calm);
+        }
+
+        private void checkSettles() {
             pool.settle();
             for (ModelRecord model : pool.models.values()) {
                 if (model.pinned()) {
@@ -158,7 +323,7 @@ class PlacementHistoryTest {
                     }
                 }
                 case LEAVE -> machine.state = machine.isOnline() ? State.LEAVING : machine.state;
-                case RETURN -> pool.machines.values().forEach(one -> one.state = State.CONNECTED);
+                case RETURN -> pool.members().forEach(one -> one.state = State.CONNECTED);
                 case DISCONNECT -> machine.state = State.DISCONNECTED;
                 case RESTART -> pool.restart();
                 case BUSY -> {
@@ -192,12 +357,12 @@ class PlacementHistoryTest {
         }
 
         private void join() {
-            if (pool.machines.size() == MAX_MACHINES) {
+            if (pool.members().size() == MAX_MACHINES) {
                 return;
             }
             Machine machine =
                     pool.join(
-                            "w" + pool.machines.size(),
+                            "w" + pool.members().size(),
                             random.nextDouble(2, 12),
                             random.nextInt(20, 80));
             if (random.nextInt(3) == 0) {
@@ -226,7 +391,11 @@ class PlacementHistoryTest {
         }
 
         private <T> T pick(Collection<T> some) {
-            return List.copyOf(some).get(random.nextInt(some.size()));
+            return pick(some, random);
+        }
+
+        private static <T> T pick(Collection<T> some, SplittableRandom source) {
+            return List.copyOf(some).get(source.nextInt(some.size()));
         }
     }
 }

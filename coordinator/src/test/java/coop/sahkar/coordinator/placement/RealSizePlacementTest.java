@@ -116,7 +116,7 @@ class RealSizePlacementTest {
                         pool.placement,
                         new TreeMap<>(),
                         List.of());
-        AbsenceGrace grace = new AbsenceGrace(new WaitStarts(new TreeMap<>()));
+        AbsenceGrace grace = new AbsenceGrace(new WaitStarts(new TreeMap<>(), ""));
         for (int minute = -1; ; minute++) {
             boolean gone = minute >= 0;
             long now = (100 + minute) * MINUTE;

@@ -192,7 +192,7 @@ public final class AssignmentBuilder {
             ModelRecord model = state.models().get(held.modelId());
             if (model != null
                     && model.sources().stream().noneMatch(ModelRecord::isWebSource)
-                    && holders().isLastCopy(held)) {
+                    && holders().isLastCopy(workerId, held)) {
                 copies.add(
                         coop.sahkar.proto.v1.HeldShard.newBuilder()
                                 .setModelId(held.modelId())
@@ -266,7 +266,11 @@ public final class AssignmentBuilder {
     }
 
     private List<String> peerSources(String workerId, String modelId, Span span) {
-        return PeerSources.choose(workerId, new HeldShard(modelId, span), holders().of(modelId))
+        return PeerSources.choose(
+                        workerId,
+                        new HeldShard(modelId, span),
+                        holders().of(modelId),
+                        holders()::isGuest)
                 .stream()
                 .map(this::sourceUrl)
                 .toList();

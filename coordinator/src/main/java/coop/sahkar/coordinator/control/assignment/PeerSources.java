@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -19,31 +20,45 @@ final class PeerSources {
     /** Per shard or draft model, in addition to the published sources. */
     static final int MAX_PEERS = 8;
 
-    private static final Comparator<Peer> DIRECT_FIRST =
-            Comparator.comparing((Peer peer) -> peer.worker().reach() != Reach.DIRECT)
+    private static final Comparator<Peer> BEST_FIRST =
+            Comparator.comparing(Peer::lastResort)
+                    .thenComparing(peer -> peer.worker().reach() != Reach.DIRECT)
                     .thenComparingInt(Peer::rank);
 
-    /** A holder of some of the wanted layers. */
-    private record Peer(WorkerPresence worker, BitSet layers, int rank) {}
+    /** A holder of some of the wanted layers; a guest is a member's last resort. */
+    private record Peer(WorkerPresence worker, BitSet layers, boolean lastResort, int rank) {}
 
     private PeerSources() {}
 
-    /** Returns peers that together have as many of the layers as possible, direct ones first. */
+    /**
+     * Returns peers that together have as many of the layers as possible, direct ones first. Guests
+     * cannot crowd out the members from whom a member could download.
+     */
     static List<WorkerPresence> choose(
-            String downloader, HeldShard wanted, List<WorkerPresence> holders) {
+            String downloader,
+            HeldShard wanted,
+            List<WorkerPresence> holders,
+            Predicate<String> isGuest) {
         List<Peer> peers =
                 holders.stream()
                         .filter(worker ->
                                 worker.isReachable() && !worker.workerId().equals(downloader))
                         .map(worker ->
-                                new Peer(worker, layers(worker, wanted), rank(downloader, worker)))
+                                new Peer(
+                                        worker,
+                                        layers(worker, wanted),
+                                        isGuest.test(worker.workerId())
+                                                && !isGuest.test(downloader),
+                                        rank(downloader, worker)))
                         .filter(peer -> !peer.layers().isEmpty())
-                        .sorted(DIRECT_FIRST)
+                        .sorted(BEST_FIRST)
                         .toList();
-        return Stream.concat(cover(wanted, peers).stream(), peers.stream())
+        List<Peer> preferred = peers.stream().filter(peer -> !peer.lastResort()).toList();
+        return Stream.of(cover(wanted, preferred), cover(wanted, peers), peers)
+                .flatMap(List::stream)
                 .distinct()
                 .limit(MAX_PEERS)
-                .sorted(DIRECT_FIRST)
+                .sorted(BEST_FIRST)
                 .map(Peer::worker)
                 .toList();
     }

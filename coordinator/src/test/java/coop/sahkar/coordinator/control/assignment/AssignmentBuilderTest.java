@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.PoolStateFixture;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
@@ -173,6 +174,18 @@ class AssignmentBuilderTest {
         onlineWithDisk(
                 "head", new HeldShard(LARGE.id(), HEAD), new HeldShard(LARGE.id(), new Span(1, 6)));
         assertThat(lastCopies("head")).as("twice on one disk").hasSize(2);
+    }
+
+    @Test
+    void aMemberKeepsItsLastCopyWhateverGuestsClaim() {
+        place();
+        apply(new PublishModel(LARGE, List.of("sahkar://desk:9000"), 0, 1));
+        state = PoolStateFixture.withGuests(state, List.of("far"));
+        onlineWithDisk("head", new HeldShard(LARGE.id(), HEAD));
+        onlineWithDisk("far", new HeldShard(LARGE.id(), HEAD), new HeldShard(LARGE.id(), TAIL));
+
+        assertThat(lastCopies("head")).containsExactly(HEAD);
+        assertThat(lastCopies("far")).containsExactly(TAIL);
     }
 
     private List<Span> lastCopies(String worker) {

@@ -53,8 +53,22 @@ class PeerSourcesTest {
         assertThat(sources("self")).containsExactly("peer");
     }
 
+    @Test
+    void guestsDoNotCrowdOutTheMembersThatHaveTheLayers() {
+        IntStream.range(0, 100).forEach(i -> holds("guest-" + i, Reach.DIRECT, 0, 10));
+        holds("head", Reach.RELAYED, 0, 5);
+        holds("tail", Reach.RELAYED, 5, 10);
+
+        assertThat(sources("new").subList(0, 2)).containsExactlyInAnyOrder("head", "tail");
+    }
+
     private List<String> sources(String downloader) {
-        return PeerSources.choose(downloader, new HeldShard("m", new Span(0, 10)), holders).stream()
+        return PeerSources.choose(
+                        downloader,
+                        new HeldShard("m", new Span(0, 10)),
+                        holders,
+                        id -> id.startsWith("guest"))
+                .stream()
                 .map(WorkerPresence::workerId)
                 .toList();
     }
