@@ -82,6 +82,7 @@ final class LimitsAdapter {
                         case TOKENS_PER_DAY -> 3;
                         case CONCURRENT_SESSIONS -> 4;
                         case EMBEDDING_REQUESTS_PER_MINUTE -> 5;
+                        case GUEST_TOKENS_PER_DAY -> 6;
                     };
             reply.setRefusedBy(limit).setRetryAfterMillis(refused.retryAfterMillis());
         }
@@ -97,6 +98,7 @@ final class LimitsAdapter {
             case 3 -> refused(Limit.TOKENS_PER_DAY, r, requests, tokens);
             case 4 -> refused(Limit.CONCURRENT_SESSIONS, r, requests, tokens);
             case 5 -> refused(Limit.EMBEDDING_REQUESTS_PER_MINUTE, r, requests, tokens);
+            case 6 -> refused(Limit.GUEST_TOKENS_PER_DAY, r, requests, tokens);
             default -> refused(Limit.REQUESTS_PER_MINUTE, r, requests, tokens);
         };
     }

@@ -76,7 +76,7 @@ final class AccountWindow {
             limit = Limit.CONCURRENT_SESSIONS;
             wait = SESSION_RETRY_MILLIS;
         }
-        if (exceedsDailyTokens(request, tier) && wait < now.millisToMidnight()) {
+        if (exceedsDailyTokens(request, tier.tokensPerDay()) && wait < now.millisToMidnight()) {
             limit = Limit.TOKENS_PER_DAY;
             wait = now.millisToMidnight();
         }
@@ -193,8 +193,13 @@ final class AccountWindow {
                 : window.millisUntilAtMost(limit - Math.min(requested, limit), now.millis());
     }
 
-    private boolean exceedsDailyTokens(QuotaRequest request, Tier tier) {
-        long limit = tier.tokensPerDay();
+    /** True if the request is reserved already. */
+    boolean holds(String requestId) {
+        return reservations.containsKey(requestId);
+    }
+
+    /** True if the request does not fit a daily limit, of which 0 is unlimited. */
+    boolean exceedsDailyTokens(QuotaRequest request, long limit) {
         return limit > 0 && dayTokens > limit - Math.min(request.tokens(), limit);
     }
 

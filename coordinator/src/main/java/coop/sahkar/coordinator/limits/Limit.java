@@ -10,6 +10,8 @@ public enum Limit {
     TOKENS_PER_MINUTE("tokens per minute"),
     /** Tokens from midnight to midnight (UTC). */
     TOKENS_PER_DAY("tokens per day"),
+    /** Tokens of all guests and visitors together, from midnight to midnight (UTC). */
+    GUEST_TOKENS_PER_DAY("tokens per day"),
     /** Generations in progress at the same time. */
     CONCURRENT_SESSIONS("concurrent requests");
 

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.limits;
 
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.DailyUsage;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,6 +19,7 @@ public final class LocalAccountLimiter implements AccountLimiter {
     private final LongSupplier monotonicMillis;
     private final LongSupplier unixMillis;
     private final AccountWindows windows = new AccountWindows();
+    private final GuestCeiling guests = new GuestCeiling();
 
     /**
      * Creates a limiter with empty counters.
@@ -41,17 +43,25 @@ public final class LocalAccountLimiter implements AccountLimiter {
     /** Synchronously reserves quota for a request, or refuses it. */
     public synchronized LimitDecision decide(QuotaRequest request) {
         ClockReading now = now();
-        return windows.acquire(
-                request,
-                pool.state().accounts().tierOf(request.account()),
-                now,
-                persistedDayTokens(now));
+        AccountRegistry accounts = pool.state().accounts();
+        if (guests.refuses(request, accounts, now)) {
+            return new LimitDecision.Refused(
+                    Limit.GUEST_TOKENS_PER_DAY, now.millisToMidnight(), Budget.NONE, Budget.NONE);
+        }
+        LimitDecision decision =
+                windows.acquire(
+                        request, accounts.tierOf(request.account()), now, persistedDayTokens(now));
+        if (decision instanceof LimitDecision.Granted) {
+            guests.recordGrant(request, accounts, now);
+        }
+        return decision;
     }
 
     @Override
     public synchronized void settle(Settlement settlement) {
         ClockReading now = now();
         windows.settle(settlement, now, persistedDayTokens(now));
+        guests.settle(settlement, pool.state().accounts(), now);
     }
 
     /**
@@ -61,6 +71,7 @@ public final class LocalAccountLimiter implements AccountLimiter {
     synchronized void recordGrant(QuotaRequest request) {
         ClockReading now = now();
         windows.recordGrant(request, now, persistedDayTokens(now));
+        guests.recordGrant(request, pool.state().accounts(), now);
     }
 
     /**

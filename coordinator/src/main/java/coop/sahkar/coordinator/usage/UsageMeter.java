@@ -1,9 +1,7 @@
 package coop.sahkar.coordinator.usage;
 
 import coop.sahkar.governance.ledger.Work;
-import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Ticket;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,13 +20,12 @@ public final class UsageMeter {
     private final int cachedPercent;
     private final UsageSink sink;
     private @Nullable Ticket route;
-    private boolean routeVerified;
+
     private boolean promptCounted;
 
     /** The route that computed the prompt; null before that, and after {@link #finish}. */
     private @Nullable Ticket promptRoute;
 
-    private boolean promptRouteVerified;
     private long pendingPrompt;
     private long pendingCompletion;
     private long pendingSinceMillis;
@@ -52,16 +49,10 @@ public final class UsageMeter {
         this.sink = sink;
     }
 
-    /**
-     * Attributes subsequent tokens to this route.
-     *
-     * @param signed whether the ticket has a valid coordinator signature; if not, no worker is
-     *     credited
-     */
-    public void setRoute(Ticket next, boolean signed) {
+    /** Attributes subsequent tokens to this route, which a coordinator must have signed. */
+    public void setRoute(Ticket next) {
         flush();
         route = next;
-        routeVerified = signed;
     }
 
     /** Counts newly delivered tokens. */
@@ -85,7 +76,6 @@ public final class UsageMeter {
             promptCounted = true;
             pendingPrompt = Work.countedTokens(promptTokens, 1, cachedPercent);
             promptRoute = route;
-            promptRouteVerified = routeVerified;
         }
     }
 
@@ -106,7 +96,7 @@ public final class UsageMeter {
         promptRoute = null;
         if (computedBy != null) {
             if (!computedBy.equals(route)) {
-                setRoute(computedBy, promptRouteVerified);
+                setRoute(computedBy);
             }
             pendingPrompt +=
                     Work.countedTokens(promptTokens, cachedShare, cachedPercent)
@@ -121,14 +111,14 @@ public final class UsageMeter {
         if (current == null || pendingPrompt + pendingCompletion == 0) {
             return;
         }
-        List<RouteStage> stages = routeVerified ? current.stages() : List.of();
+
         sink.record(
                 new UsageEvent(
                         account,
                         current.modelId(),
                         current.blockCount(),
                         current.epoch(),
-                        stages,
+                        current.stages(),
                         pendingPrompt,
                         pendingCompletion));
         pendingPrompt = 0;

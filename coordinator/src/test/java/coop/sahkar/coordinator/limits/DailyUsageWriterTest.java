@@ -7,9 +7,11 @@ import coop.sahkar.coordinator.state.command.Command.PutAccount;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.testing.ManualTime;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import org.junit.jupiter.api.BeforeEach;
@@ -121,5 +123,41 @@ class DailyUsageWriterTest {
 
     private QuotaRequest request(String account, long tokens) {
         return new QuotaRequest(Integer.toString(++lastId), account, 1, tokens);
+    }
+
+    @Test
+    void guestsAndVisitorsShareACeilingThatSurvivesALeaderChange() {
+        log.raiseFeatureLevel();
+        log.propose(
+                new SetAccess(
+                        log.state()
+                                .accounts()
+                                .access()
+                                .withGuests(GuestPolicy.NONE.withTokensPerDay(150))));
+        for (String guest : List.of("g1", "g2", "g3")) {
+            log.propose(
+                    new PutAccount(new Account(guest, guest, Role.GUEST, AccessPolicy.MEMBER, 1)));
+        }
+        LocalAccountLimiter first = newLimiter();
+        use(first, "acct-1", 70);
+        use(first, "g1", 70);
+        use(first, "g2", 70);
+        new DailyUsageWriter(log, first, new ManualTime()).flush();
+
+        for (LocalAccountLimiter limiter : List.of(first, newLimiter())) {
+            for (String caller : List.of("g3", "192.0.2.9")) {
+                assertThat(limiter.decide(request(caller, 20)))
+                        .isInstanceOfSatisfying(
+                                LimitDecision.Refused.class,
+                                refused ->
+                                        assertThat(refused.limit())
+                                                .isEqualTo(Limit.GUEST_TOKENS_PER_DAY));
+            }
+            assertThat(limiter.decide(request("g3", 10))).isInstanceOf(LimitDecision.Granted.class);
+            assertThat(limiter.decide(request("acct-1", 20)))
+                    .isInstanceOf(LimitDecision.Granted.class);
+        }
+        millis += DAY;
+        assertThat(first.decide(request("g1", 90))).isInstanceOf(LimitDecision.Granted.class);
     }
 }

@@ -19,9 +19,9 @@ class UsageMeterTest {
 
     @Test
     void thePromptCountsOnceAndEachTokenForItsRoute() {
-        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.setRoute(ticket(1, "a", "b"));
         meter.onTokens(3, 0);
-        meter.setRoute(ticket(2, "a", "c"), true);
+        meter.setRoute(ticket(2, "a", "c"));
         meter.onTokens(4, 10);
         meter.flush();
         meter.flush();
@@ -34,9 +34,9 @@ class UsageMeterTest {
     @CsvSource({"2, 0.98, 3960", "2, 0, 100000", "2, 7, 2000", "0, 1, 0", "100, 0.98, 100000"})
     void theRouteThatComputedAPromptEarnsItsCountedTokens(int percent, double share, long tokens) {
         UsageMeter discounting = new UsageMeter("alice", 100_000, percent, events::add);
-        discounting.setRoute(ticket(1, "a", "b"), true);
+        discounting.setRoute(ticket(1, "a", "b"));
         discounting.onTokens(3, 0);
-        discounting.setRoute(ticket(2, "a", "c"), true);
+        discounting.setRoute(ticket(2, "a", "c"));
         discounting.onTokens(4, 10);
         discounting.finish(share);
         discounting.finish(share);
@@ -50,8 +50,8 @@ class UsageMeterTest {
 
     @Test
     void aGenerationThatDeliveredNothingIsFree() {
-        meter.setRoute(ticket(1, "a", "b"), true);
-        meter.setRoute(ticket(17, "c", "d"), true);
+        meter.setRoute(ticket(1, "a", "b"));
+        meter.setRoute(ticket(17, "c", "d"));
         meter.onTokens(0, 5000);
         meter.finish(0);
         assertThat(events).isEmpty();
@@ -59,26 +59,15 @@ class UsageMeterTest {
 
     @Test
     void anEmptyCompletionCostsItsPrompt() {
-        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.setRoute(ticket(1, "a", "b"));
         meter.onPromptProcessed(0);
         meter.flush();
         assertEvent(events.getFirst(), 1, "b", 9, 0);
     }
 
     @Test
-    void noWorkerEarnsOnAnUnsignedRoute() {
-        meter.setRoute(ticket(1, "a", "b"), true);
-        meter.onTokens(1, 0);
-        meter.setRoute(ticket(2, "a", "friend"), false);
-        meter.onTokens(5, 0);
-        meter.flush();
-        assertThat(events.getLast().stages()).isEmpty();
-        assertThat(events.getLast().completionTokens()).isEqualTo(5);
-    }
-
-    @Test
     void aLongGenerationIsReportedEverySecond() {
-        meter.setRoute(ticket(1, "a", "b"), true);
+        meter.setRoute(ticket(1, "a", "b"));
         for (int millis = 0; millis <= 5000; millis += 100) {
             meter.onTokens(1, millis);
         }

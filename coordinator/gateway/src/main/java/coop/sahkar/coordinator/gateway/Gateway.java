@@ -62,6 +62,7 @@ import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.InFlightRequests;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
+import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.llamaserver.LlamaServerService;
@@ -303,6 +304,9 @@ public final class Gateway implements AutoCloseable {
         builder.decorator(ForwardedCallers.unlessForwarded(contact::serve));
         mountPool(builder, poolMonitor, visibility);
         mountAdmin(builder, pool, options, tools, visibility, forwarder);
+        new ModerationRoutes(pool, dispatcher.responses(), forwarder)
+                .services()
+                .forEach(builder::service);
         mountGrpc(
                 builder,
                 pool,
@@ -478,7 +482,7 @@ public final class Gateway implements AutoCloseable {
         new InvitationRoutes(pool, options).services().forEach(builder::service);
         new AccountRoutes(pool).services().forEach(builder::service);
         new PeopleRoutes(pool.accessControl()).services().forEach(builder::service);
-        new ModerationRoutes(accounts).services().forEach(builder::service);
+
         MachineRoutes machine = new MachineRoutes(pool, tools, forwarder);
         machine.services().forEach(builder::service);
         builder.serverListener(
@@ -637,7 +641,8 @@ public final class Gateway implements AutoCloseable {
                         CompletionHeaders.FIRST_TOKEN,
                         CompletionHeaders.DECODE,
                         CompletionHeaders.ADJUSTED,
-                        CompletionHeaders.MODEL)
+                        CompletionHeaders.MODEL,
+                        ServedByReader.HEADER)
                 .maxAge(TimeUnit.HOURS.toSeconds(1))
                 .newDecorator();
     }

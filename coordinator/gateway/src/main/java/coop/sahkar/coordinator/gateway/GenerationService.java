@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.Permit;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
+import coop.sahkar.coordinator.gateway.completion.RecentResponses;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Problems;
@@ -64,6 +65,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final ChatImages images;
     private final AliasSelector aliases;
     private final RetrievalCalls retrieval;
+    private final RecentResponses responses;
 
     GenerationService(
             GenerationRunner runner,
@@ -72,6 +74,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             ChatImages images,
             CompletionDispatcher dispatcher) {
         this.images = images;
+        this.responses = dispatcher.responses();
         this.aliases = dispatcher.aliases();
         this.retrieval = new RetrievalCalls(dispatcher);
         this.runner = runner;
@@ -169,7 +172,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         ServiceRequestContext context = ServiceRequestContext.current();
         try {
             return new ApiKeyAuthenticator.Result.Accepted(
-                    ServedByReader.applyToGrpc(context, request.getServedByList()));
+                    ServedByReader.applyToGrpc(context, request));
         } catch (InvalidRequestException invalid) {
             return new ApiKeyAuthenticator.Result.Refused(invalid.problem());
         }
@@ -244,7 +247,12 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                                                 Workload.INTERACTIVE,
                                                 deadline,
                                                 metrics.measured(
-                                                        request, permit.metered(listener)));
+                                                        request,
+                                                        permit.metered(
+                                                                responses.track(
+                                                                        caller,
+                                                                        request.getRequestId(),
+                                                                        listener))));
                             }
                         });
     }

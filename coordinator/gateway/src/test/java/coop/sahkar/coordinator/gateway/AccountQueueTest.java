@@ -22,6 +22,7 @@ import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -189,6 +190,7 @@ class AccountQueueTest {
     @Test
     void aLargeMaxTokensIsNotRefusedButQueuedRequestsStopAtTheDailyLimit() {
         int dailyLimit = 4 * ScriptedPool.DEFAULT_MAX_TOKENS;
+        fixture.pool.contextLength = 2 * dailyLimit;
         set("tokens_per_day", dailyLimit);
         String agent = GatewayFixture.chat(",\"max_tokens\":32000");
         Caller.Streaming first = hold(agent);
@@ -196,6 +198,7 @@ class AccountQueueTest {
         awaitQueued(1);
         CompletableFuture<Caller.Reply> third = caller.chatAsync(agent);
         awaitQueued(2);
+        IntStream.range(0, dailyLimit).forEach(i -> head.calls.getFirst().token(i, "x"));
         head.calls.getFirst().finished(FinishReason.FINISH_REASON_STOP, dailyLimit);
         first.allLines();
         fixture.advanceUntil(0, third::isDone);

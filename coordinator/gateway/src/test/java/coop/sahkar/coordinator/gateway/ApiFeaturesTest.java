@@ -178,7 +178,7 @@ class ApiFeaturesTest {
                         .header("authorization", "Bearer " + ScriptedPool.HOST_KEY)
                         .POST(HttpRequest.BodyPublishers.ofString(GatewayFixture.chat("")))
                         .build();
-        assertThat(caller.send(keyed).header("x-sahkar-route")).isEqualTo("a__b;blocks=0-5");
+        assertThat(caller.send(keyed).header("x-sahkar-route")).isEqualTo("a;blocks=0-5");
         assertThat(whole.header("x-sahkar-first-token-ms")).isEqualTo("0");
         Caller.Reply stream = caller.chat(GatewayFixture.chat(",\"stream\":true"));
         assertThat(stream.header("x-sahkar-route")).isEqualTo(label);

@@ -90,4 +90,13 @@ class ComputeFaultTest {
         assertThat(chat().body()).contains("nothing to choose from");
         assertThat(fixture.pool.modelFailures).isEmpty();
     }
+
+    @Test
+    void aGuestsWorkerCannotMarkTheModelAsFailing() {
+        failing("a", FAULT);
+        fixture.pool.markAsGuests("a");
+
+        assertThat(chat().status()).isEqualTo(500);
+        assertThat(fixture.pool.modelFailures).isEmpty();
+    }
 }

@@ -177,6 +177,9 @@ class ForwardingTest {
                 Map.of("type", "item_reference", "id", stored.at("/output/0/id").stringValue());
         for (OperationClient client : member) {
             assertThat(client.ok("GET", path, Map.of())).isEqualTo(stored);
+            client.ok("POST", "/v1/reports", Map.of("response", id));
+            assertThat(client.send("POST", "/v1/reports", Map.of("response", "unknown")).status())
+                    .isEqualTo("404");
             Reply next =
                     client.send(
                             "POST",

@@ -2,10 +2,17 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.awaitility.Awaitility.await;
 
+import com.google.common.collect.ImmutableList;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
+import io.grpc.ManagedChannel;
+import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -191,5 +198,19 @@ public final class GatewayFixture implements AutoCloseable {
             head.close();
         }
         time.close();
+    }
+
+    /** Runs a generation over gRPC, without a key. */
+    List<GenerationEvent> generate(GenerateRequest.Builder request) {
+        ManagedChannel channel =
+                NettyChannelBuilder.forAddress("127.0.0.1", URI.create(gateway.url()).getPort())
+                        .usePlaintext()
+                        .build();
+        try {
+            return ImmutableList.copyOf(
+                    GenerationGrpc.newBlockingStub(channel).generate(request.build()));
+        } finally {
+            channel.shutdownNow();
+        }
     }
 }

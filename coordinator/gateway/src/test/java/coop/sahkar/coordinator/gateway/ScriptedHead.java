@@ -17,9 +17,7 @@ import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.HeadProbe;
 import coop.sahkar.proto.v1.HeadProbeAnswer;
 import coop.sahkar.proto.v1.Prefilled;
-import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.RunRequest;
-import coop.sahkar.proto.v1.SpanMessage;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.ThoughtMarks;
 import coop.sahkar.proto.v1.TokenChance;
@@ -45,12 +43,6 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
     /** The prompt length that scripts report by default. */
     public static final int PROMPT_TOKENS = 7;
 
-    private static final RouteStageMessage STAGE =
-            RouteStageMessage.newBuilder()
-                    .setWorkerId("a\r\nb")
-                    .setSpan(SpanMessage.newBuilder().setFirst(0).setEnd(6))
-                    .build();
-
     /** How the head responds to a call. */
     public interface Script {
         void play(RunRequest request, Call call);
@@ -73,10 +65,7 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
         }
 
         public void started(Started.Builder started) {
-            out.onNext(
-                    GenerationEvent.newBuilder()
-                            .setStarted(started.setModelId(ScriptedPool.MODEL).addRoute(STAGE))
-                            .build());
+            out.onNext(GenerationEvent.newBuilder().setStarted(started).build());
             hasStarted = true;
         }
 

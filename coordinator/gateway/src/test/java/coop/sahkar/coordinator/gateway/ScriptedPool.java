@@ -18,8 +18,14 @@ import coop.sahkar.coordinator.routing.RouteRepairer;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.coordinator.state.NodeRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.usage.UsageService;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
@@ -30,6 +36,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.ModelsGrpc;
@@ -45,6 +52,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CopyOnWriteArraySet;
@@ -233,12 +242,19 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
             boolean capable = query.needs().isEmpty() || !outdated.contains(head.getKey());
-            if (capable && !avoid.contains(head.getKey())) {
+            if (capable
+                    && allows(query.servedBy(), head.getKey())
+                    && !avoid.contains(head.getKey())) {
                 return found(head.getKey(), head.getValue(), query);
             }
         }
         return noRoute(
                 Problem.Kind.MODEL_INCOMPLETE, "No worker holds blocks [0, 6) of " + NAME + ".");
+    }
+
+    /** Lists with account names are ignored. */
+    private boolean allows(List<String> servedBy, String worker) {
+        return !standings().isStranger(worker) || standings().allows(servedBy, worker);
     }
 
     @Override
@@ -451,5 +467,47 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     @Override
     public int defaultMaxTokens() {
         return DEFAULT_MAX_TOKENS;
+    }
+
+    /** Opens the pool to guests and visitors. */
+    public void open() {
+        log.raiseFeatureLevel();
+        log.propose(new Command.SetAccess(AccessPolicy.OPEN))
+                .ifPresent(refusal -> {
+                    throw new AssertionError(refusal.message());
+                });
+    }
+
+    /** Enrols a worker for an account that is no member. */
+    void markAsGuests(String worker) {
+        PoolState state = log.state();
+        Membership members = state.members();
+        SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
+        nodes.put(
+                NodeRecord.key(Role.WORKER, worker),
+                new NodeRecord(
+                        Role.WORKER,
+                        worker,
+                        nodes.size() + 1,
+                        new Encoded(new byte[32]),
+                        0,
+                        "acct-" + worker,
+                        0));
+        log.setState(
+                new PoolState(
+                        state.policy(),
+                        state.workers(),
+                        state.models(),
+                        state.placement(),
+                        state.ticketKeys(),
+                        state.accounts(),
+                        state.ledger(),
+                        state.cluster(),
+                        new Membership(
+                                members.tokens(), nodes, members.revoked(), members.excluded()),
+                        state.assembly(),
+                        state.governance(),
+                        state.dashboard(),
+                        state.recent()));
     }
 }

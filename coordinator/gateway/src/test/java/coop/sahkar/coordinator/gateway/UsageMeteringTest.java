@@ -123,8 +123,7 @@ class UsageMeteringTest {
     void forgedRouteIsNotCredited() throws GeneralSecurityException {
         KeyPair pair = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
         UsageEvent event = afterReroute(pair, "forged", "friend");
-        assertThat(event.stages()).isEmpty();
-        assertThat(event.completionTokens()).isEqualTo(1);
+        assertThat(event.stages()).extracting(RouteStage::workerId).containsExactly("b");
     }
 
     private UsageEvent afterReroute(KeyPair pair, String keyId, String spare) {
@@ -137,6 +136,7 @@ class UsageMeteringTest {
                     call.token(1, "two");
                     call.finished(FinishReason.FINISH_REASON_STOP, 2);
                 });
+        fixture.head("b", ScriptedHead.replying("one ", "two"));
         fixture.caller.chat(STREAM);
         awaitTokens(2);
         return usage.events.getLast();

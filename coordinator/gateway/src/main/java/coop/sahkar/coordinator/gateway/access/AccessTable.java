@@ -107,6 +107,10 @@ public final class AccessTable {
                     row("Count a response's input tokens", USER)
                             .at(OWNER)
                             .post("/v1/responses/input_tokens"),
+                    row("Report a response", USER)
+                            .at(OWNER)
+                            .post("/v1/reports")
+                            .level(FeatureLevel.GUESTS),
                     row("Read or delete a stored response", USER)
                             .at(OWNER)
                             .get("/v1/responses/{id}")

@@ -4,19 +4,25 @@ import com.google.common.base.Strings;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
+import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ModerationService;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.gateway.completion.RecentResponses;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.forward.Forwarder;
+import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Moderation;
 import java.time.Duration;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import tools.jackson.databind.node.ArrayNode;
@@ -26,9 +32,13 @@ import tools.jackson.databind.node.ObjectNode;
 public final class ModerationRoutes {
     private final AccountService accounts;
     private final ModerationService moderation;
+    private final RecentResponses responses;
+    private final Forwarder forwarder;
 
-    public ModerationRoutes(AccountService accounts) {
-        this.accounts = accounts;
+    public ModerationRoutes(GatewayPool pool, RecentResponses responses, Forwarder forwarder) {
+        this.accounts = pool.accessControl().accounts();
+        this.responses = responses;
+        this.forwarder = forwarder;
         this.moderation = accounts.moderation();
     }
 
@@ -59,7 +69,36 @@ public final class ModerationRoutes {
                                         HttpMethod.POST,
                                         this::block)),
                 "/v1/blocks/{id}", new AdminEndpoint(Map.of(HttpMethod.DELETE, this::unblock)),
-                "/v1/reports", new AdminEndpoint(Map.of(HttpMethod.GET, _ -> reports())));
+                "/v1/reports",
+                        new AdminEndpoint(
+                                Map.of(
+                                        HttpMethod.POST,
+                                        this::report,
+                                        HttpMethod.GET,
+                                        _ -> reports())));
+    }
+
+    /** Only the coordinator that served a response knows its donors. */
+    private HttpResponse report(AdminRequest request) {
+        JsonFields body = request.body();
+        String id = body.text("response", "");
+        if (id.isEmpty()) {
+            throw new InvalidRequestException(
+                    "response", "response is missing; give the id of a completion.");
+        }
+        Optional<List<String>> donors = responses.donorsOf(request.caller(), id);
+        if (donors.isEmpty()) {
+            return forwarder.serveAtAny(
+                    request.context(),
+                    request.request(),
+                    () ->
+                            OpenAiErrors.httpError(
+                                    404,
+                                    "You have no such response from the last hour; give the id of a recent completion, with the same API key.",
+                                    "response_unknown"));
+        }
+        moderation.report(request.caller(), id, body.text("category", "wrong"), donors.get());
+        return Json.response(200, Json.object().put("object", "report").put("response", id));
     }
 
     private static String requireText(AdminRequest request) {

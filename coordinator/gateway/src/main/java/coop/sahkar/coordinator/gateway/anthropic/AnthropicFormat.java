@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.Started;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -47,6 +48,11 @@ final class AnthropicFormat implements ApiFormat {
         this.model = model;
         this.rules = rules;
         this.blocks = new AnthropicBlocks(idSuffix, includeThinking);
+    }
+
+    @Override
+    public Optional<String> responseId() {
+        return Optional.of("msg_" + idSuffix);
     }
 
     @Override

@@ -12,6 +12,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ResumePoint;
 import coop.sahkar.proto.v1.Started;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,6 +35,11 @@ public interface ApiFormat {
 
     /** Called once the model that serves the request is known. */
     void onStarted(Started started);
+
+    /** The id in the response's body; empty if this API has none. */
+    default Optional<String> responseId() {
+        return Optional.empty();
+    }
 
     /** The request field that holds the conversation or prompt. */
     default String historyField() {

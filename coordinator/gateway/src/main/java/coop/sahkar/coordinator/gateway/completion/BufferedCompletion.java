@@ -15,6 +15,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.proto.v1.Started;
 import java.util.ArrayList;
 import java.util.List;
@@ -113,7 +114,8 @@ final class BufferedCompletion {
                     fail(Wire.fromWire(event.getFailed().getProblem()));
                     return;
                 }
-                case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
+                case REROUTED -> handleRerouted(event.getRerouted());
+                case PREFILLED, LEAVING, EVENT_NOT_SET -> {}
             }
             onWaiting(0, "");
             requestNext();
@@ -143,6 +145,10 @@ final class BufferedCompletion {
             done = true;
         }
         runs.cancel();
+    }
+
+    private synchronized void handleRerouted(Rerouted rerouted) {
+        headers.onRerouted(rerouted);
     }
 
     private synchronized void handleStarted(Started started) {
@@ -211,7 +217,7 @@ final class BufferedCompletion {
             return;
         }
         ResponseHeadersBuilder builder = successHeaders();
-        headers.addTimings(builder, finished);
+        headers.addFinal(builder, finished);
         respond(
                 HttpResponse.of(
                         builder.build(),

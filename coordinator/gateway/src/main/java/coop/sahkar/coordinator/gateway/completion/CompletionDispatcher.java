@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
+import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
@@ -43,6 +44,7 @@ public final class CompletionDispatcher {
     private final InfillPrompter fillIn;
     private final AliasSelector aliases;
     private final ContextTruncator truncator;
+    private final RecentResponses responses;
 
     public CompletionDispatcher(
             GenerationRunner runner,
@@ -60,6 +62,7 @@ public final class CompletionDispatcher {
         this.fillIn = new InfillPrompter(new TokenizerClient(runner));
         this.aliases = new AliasSelector(runner, fillIn);
         this.truncator = new ContextTruncator(runner);
+        this.responses = new RecentResponses(runner.pool());
     }
 
     public GenerationRunner runner() {
@@ -97,6 +100,10 @@ public final class CompletionDispatcher {
 
     public AliasSelector aliases() {
         return aliases;
+    }
+
+    public RecentResponses responses() {
+        return responses;
     }
 
     public RateLimiter rateLimiter() {
@@ -155,7 +162,8 @@ public final class CompletionDispatcher {
                                 decision.headers()
                                         .applyTo(start(request, format, caller, decision)));
         return CompletionHeaders.withAdjusted(
-                withModelHeaders(request.generate(), pending), request.adjusted());
+                withServedBy(caller, withModelHeaders(request.generate(), pending)),
+                request.adjusted());
     }
 
     /** Starts a request, truncated if it does not fit the model's context. */
@@ -174,6 +182,16 @@ public final class CompletionDispatcher {
                         .thenApply(request -> startDecoded(request, format, caller))
                         .exceptionally(thrown ->
                                 format.errorResponse(InvalidRequestException.unwrap(thrown))));
+    }
+
+    /** Says which workers a response may have reached, unless it says which it did reach. */
+    public HttpResponse withServedBy(Caller caller, HttpResponse response) {
+        String kind =
+                runner.pool().standings().allowsGuests(caller.servedBy()) ? "anyone" : "members";
+        return response.mapHeaders(headers ->
+                headers.contains(ServedByReader.HEADER) || !headers.status().isSuccess()
+                        ? headers
+                        : headers.withMutations(all -> all.set(ServedByReader.HEADER, kind)));
     }
 
     /**
@@ -210,6 +228,8 @@ public final class CompletionDispatcher {
                         workerNames(caller),
                         format.historyField(),
                         request.generate().getReasoningBudget());
+        String id = format.responseId().orElse(request.generate().getRequestId());
+        UnaryOperator<GenerationListener> track = listener -> responses.track(caller, id, listener);
         if (request.stream()) {
             StreamedCompletion completion =
                     new StreamedCompletion(
@@ -218,12 +238,22 @@ public final class CompletionDispatcher {
                             format.timeouts(runner.timeouts()),
                             headers,
                             runner.time());
-            start(request, caller, permit, completion.runs(), completion::choiceListener);
+            start(
+                    request,
+                    caller,
+                    permit,
+                    completion.runs(),
+                    choice -> track.apply(completion.choiceListener(choice)));
             return completion.response();
         }
         BufferedCompletion completion =
                 new BufferedCompletion(format, runner.timeouts(), headers, runner.time());
-        start(request, caller, permit, completion.runs(), _ -> completion.addChoiceListener());
+        start(
+                request,
+                caller,
+                permit,
+                completion.runs(),
+                _ -> track.apply(completion.addChoiceListener()));
         return completion.response();
     }
 
@@ -292,7 +322,7 @@ public final class CompletionDispatcher {
                                     };
                             return decision.headers().applyTo(response);
                         });
-        return withModelHeaders(texts.getFirst(), pending);
+        return withServedBy(caller, withModelHeaders(texts.getFirst(), pending));
     }
 
     private void startInput(GenerateRequest text, Caller caller, GenerationListener listener) {

@@ -4,9 +4,11 @@ import com.linecorp.armeria.common.HttpHeadersBuilder;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.ReasoningBudget;
+import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.Started;
 import java.util.LinkedHashSet;
@@ -45,6 +47,7 @@ public final class CompletionHeaders {
     private final ReasoningBudget budget;
     private final Set<String> adjusted = new LinkedHashSet<>();
     private @Nullable String route;
+    private boolean guestsTookPart;
 
     /**
      * Creates the headers of one response.
@@ -77,7 +80,12 @@ public final class CompletionHeaders {
         headers.set(ADJUSTED, String.join(", ", all));
     }
 
+    void onRerouted(Rerouted rerouted) {
+        guestsTookPart |= rerouted.getGuestWorkers();
+    }
+
     void onStarted(Started started) {
+        guestsTookPart |= started.getGuestWorkers();
         if (started.getHistoryRewritten()) {
             adjusted.add(historyField);
         }
@@ -107,6 +115,9 @@ public final class CompletionHeaders {
         if (!adjusted.isEmpty()) {
             headers.set(ADJUSTED, String.join(", ", adjusted));
         }
+        if (guestsTookPart) {
+            headers.set(ServedByReader.HEADER, "guests");
+        }
         String knownRoute = route;
         if (knownRoute != null
                 && !knownRoute.isEmpty()
@@ -115,8 +126,9 @@ public final class CompletionHeaders {
         }
     }
 
-    /** Adds the latency headers of a finished completion. */
-    void addTimings(ResponseHeadersBuilder headers, Finished finished) {
+    /** Adds the headers of a finished completion. */
+    void addFinal(ResponseHeadersBuilder headers, Finished finished) {
+        headers.set(ServedByReader.HEADER, guestsTookPart ? "guests" : "members");
         if (workerNames != null) {
             headers.setLong(FIRST_TOKEN, finished.getFirstTokenMicros() / 1_000);
             headers.setLong(DECODE, finished.getDecodeMicros() / 1_000);

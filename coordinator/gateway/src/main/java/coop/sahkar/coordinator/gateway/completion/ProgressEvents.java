@@ -59,12 +59,18 @@ public final class ProgressEvents {
         return switch (event.getEventCase()) {
             case STARTED -> {
                 promptTokens = event.getStarted().getPromptTokens();
-                List<HttpData> route = routeEvents(event.getStarted().getRouteList());
+                List<HttpData> route =
+                        routeEvents(
+                                event.getStarted().getRouteList(),
+                                event.getStarted().getGuestWorkers());
                 yield route.isEmpty()
                         ? prefillEvents(0, promptTokens)
                         : route; // either one ends the waiting
             }
-            case REROUTED -> routeEvents(event.getRerouted().getRouteList());
+            case REROUTED ->
+                    routeEvents(
+                            event.getRerouted().getRouteList(),
+                            event.getRerouted().getGuestWorkers());
             case PREFILLED -> {
                 Heartbeat beat = event.getPrefilled().getHeartbeat();
                 yield event.getPrefilled().hasHeartbeat()
@@ -80,12 +86,12 @@ public final class ProgressEvents {
         return List.of(ServerSentEvents.event(Json.bytes(json)));
     }
 
-    private List<HttpData> routeEvents(List<RouteStageMessage> stages) {
+    private List<HttpData> routeEvents(List<RouteStageMessage> stages, boolean guests) {
         UnaryOperator<String> displayName = workerNames;
         if (displayName == null || stages.isEmpty()) {
             return List.of();
         }
-        ObjectNode json = progress("answering");
+        ObjectNode json = progress("answering").put("guest_workers", guests);
         ArrayNode route = json.putArray("route");
         for (RouteStageMessage stage : stages) {
             ObjectNode stageJson =

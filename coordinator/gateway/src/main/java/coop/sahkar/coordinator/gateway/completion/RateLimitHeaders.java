@@ -46,7 +46,8 @@ public record RateLimitHeaders(LimitDecision verdict) {
         add(headers, REQUESTS, verdict.requests());
         add(headers, TOKENS, verdict.tokens());
         if (verdict instanceof LimitDecision.Refused refused
-                && refused.limit() == Limit.TOKENS_PER_DAY) {
+                && (refused.limit() == Limit.TOKENS_PER_DAY
+                        || refused.limit() == Limit.GUEST_TOKENS_PER_DAY)) {
             headers.set(SHOULD_RETRY, "false");
         }
     }

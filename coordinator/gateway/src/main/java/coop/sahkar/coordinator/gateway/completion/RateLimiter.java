@@ -4,7 +4,7 @@ import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
-import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.LimitProblems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.ConcurrencyLimiter;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
@@ -145,12 +145,13 @@ public final class RateLimiter {
                 .thenApply(verdict -> toDecision(permit, caller, verdict));
     }
 
-    private static Decision toDecision(Permit permit, Caller caller, LimitDecision verdict) {
+    private Decision toDecision(Permit permit, Caller caller, LimitDecision verdict) {
         RateLimitHeaders headers = new RateLimitHeaders(verdict);
         return switch (verdict) {
             case LimitDecision.Granted _ -> new Decision.Granted(permit, headers);
             case LimitDecision.Refused refused ->
-                    new Decision.Rejected(Problems.rateLimited(caller.tier(), refused), headers);
+                    new Decision.Rejected(
+                            LimitProblems.rateLimited(pool, caller, refused), headers);
         };
     }
 }

@@ -14,6 +14,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.zip.CRC32;
@@ -68,6 +69,11 @@ public final class ResumableFormat implements ApiFormat {
                 clientPosition == null ? StreamPlace.getDefaultInstance() : clientPosition;
         this.resumed = clientPosition != null;
         this.replaying = resumed;
+    }
+
+    @Override
+    public Optional<String> responseId() {
+        return delegate.responseId();
     }
 
     @Override

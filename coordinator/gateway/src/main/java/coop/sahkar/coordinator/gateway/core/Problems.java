@@ -1,12 +1,9 @@
 package coop.sahkar.coordinator.gateway.core;
 
-import coop.sahkar.coordinator.limits.LimitDecision;
-import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SpokenStatus;
-import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationFailed;
@@ -156,43 +153,6 @@ public final class Problems {
                 "The leader tracks usage, but cannot be reached or runs an older release; try again soon, or check 'sahkar coordinator status'.",
                 "",
                 1_000);
-    }
-
-    /** The caller has reached a limit of its tier. */
-    public static Problem rateLimited(Tier tier, LimitDecision.Refused refused) {
-        long allowed =
-                switch (refused.limit()) {
-                    case REQUESTS_PER_MINUTE -> tier.requestsPerMinute();
-                    case EMBEDDING_REQUESTS_PER_MINUTE -> refused.requests().limit();
-                    case TOKENS_PER_MINUTE -> tier.tokensPerMinute();
-                    case TOKENS_PER_DAY -> tier.tokensPerDay();
-                    case CONCURRENT_SESSIONS -> tier.concurrentSessions();
-                };
-        int retryMillis = (int) Math.min(Integer.MAX_VALUE, refused.retryAfterMillis());
-        return new Problem(
-                Problem.Kind.RATE_LIMITED,
-                "The limit of %d %s for tier '%s' is reached; try again in %s."
-                        .formatted(
-                                allowed,
-                                refused.limit().label(),
-                                tier.name(),
-                                SpokenTime.of(retryMillis)),
-                "",
-                retryMillis);
-    }
-
-    /**
-     * The account runs as many requests as it may, and no more can wait.
-     *
-     * @param limit describes the concurrency limit
-     */
-    public static Problem accountQueueFull(String limit, int retryMillis) {
-        return new Problem(
-                Problem.Kind.RATE_LIMITED,
-                "The limit of %s is reached, and your account's queue is full; try again in %s."
-                        .formatted(limit, SpokenTime.of(retryMillis)),
-                "",
-                retryMillis);
     }
 
     public static Problem tooManyLargeRequests() {

@@ -39,6 +39,9 @@ public final class RequestRules {
     /** Positions that most chat templates add at most; {@code SessionSizer} handles the rest. */
     private static final int TEMPLATE_POSITIONS = 256;
 
+    /** The longest system prompt of a chat template that counts as usage. */
+    private static final int MAX_TEMPLATE_TOKENS = 4096;
+
     /** A generous estimate of the positions that the chat template adds per message. */
     private static final int MESSAGE_POSITIONS = 32;
 
@@ -309,6 +312,21 @@ public final class RequestRules {
                 Math.min(
                         Limits.MAX_POSITIONS,
                         maxPromptTokens(request) + TEMPLATE_POSITIONS + request.getMaxTokens());
+    }
+
+    /** Returns the most prompt tokens that a head may report for a request. */
+    public static int maxReportedPromptTokens(GenerateRequest request) {
+        long added =
+                switch (request.getInputCase()) {
+                    case CHAT ->
+                            MAX_TEMPLATE_TOKENS
+                                    + request.getChat().getTemplateValuesMap().values().stream()
+                                            .mapToLong(RequestRules::utf8Bytes)
+                                            .sum();
+                    case BATCH -> (long) TEMPLATE_POSITIONS * request.getBatch().getTextsCount();
+                    case PROMPT, TOKENS, INPUT_NOT_SET -> TEMPLATE_POSITIONS;
+                };
+        return Math.clamp(maxPromptTokens(request) + added, 0, Integer.MAX_VALUE);
     }
 
     /** Estimates the prompt's token count; the exact count is known only after tokenization. */

@@ -1,9 +1,11 @@
 package coop.sahkar.coordinator.gateway.forward;
 
 import com.linecorp.armeria.common.AggregatedHttpRequest;
+import com.linecorp.armeria.common.AggregatedHttpResponse;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpStatus;
 import com.linecorp.armeria.common.RequestHeaders;
 import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -189,6 +191,25 @@ public final class Forwarder implements AutoCloseable {
                         HttpResponse.of(
                                 CompletableFuture.supplyAsync(
                                         local, context.blockingTaskExecutor())));
+    }
+
+    /**
+     * Serves an operation whose owner is another coordinator that the request does not name, by
+     * asking each in turn. Blocks.
+     *
+     * @param notFound the 404 response, for when none of them is the owner
+     */
+    public HttpResponse serveAtAny(
+            ServiceRequestContext context,
+            AggregatedHttpRequest request,
+            Supplier<HttpResponse> notFound) {
+        return Stream.ofNullable(peersFor(context))
+                .flatMap(others -> others.ids().stream())
+                .map(id -> serveAt(Optional.of(id), context, request, notFound).aggregate().join())
+                .filter(response -> !response.status().equals(HttpStatus.NOT_FOUND))
+                .findFirst()
+                .map(AggregatedHttpResponse::toHttpResponse)
+                .orElseGet(notFound);
     }
 
     /**

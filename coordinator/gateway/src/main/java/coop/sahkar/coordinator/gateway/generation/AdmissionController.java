@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.generation;
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
@@ -11,6 +12,7 @@ import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import java.util.ArrayList;
@@ -24,6 +26,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +43,15 @@ public final class AdmissionController {
     /** A request may overtake one that waits for at least this many times its KV cells. */
     private static final int OVERTAKING_SIZE_RATIO = 4;
 
+    /**
+     * In a pool that is open to strangers, one in this many generations is reserved for members.
+     */
+    private static final int RESERVED_FOR_MEMBERS_DIVISOR = 4;
+
+    /** The {@code served_by} lists that name no account. */
+    private static final List<List<String>> ANY_ACCOUNT =
+            List.of(List.of(), List.of(ServedBy.MEMBERS), List.of(ServedBy.ANYONE));
+
     private final GatewayPool pool;
     private final ScheduledExecutorService timer;
     private final LongSupplier clockMillis;
@@ -50,6 +62,7 @@ public final class AdmissionController {
     /** When each lane last admitted a request while others waited. */
     private final Map<String, Long> movedMillis = new LinkedHashMap<>();
 
+    private int admittedGuests;
     private boolean pollScheduled;
     private boolean closed;
 
@@ -86,10 +99,27 @@ public final class AdmissionController {
 
         /**
          * Requests that wait for a few accounts' workers must not block the rest of the model's
-         * requests.
+         * requests, nor guests' those of members.
          */
         String lane() {
-            return request.model() + request.servedBy();
+            return lane(flow.guest(), request.servedBy());
+        }
+
+        private String lane(boolean guest, List<String> servedBy) {
+            return request.model() + servedBy + (guest ? " guests" : "");
+        }
+
+        /**
+         * The lanes that wait with this request. They include the guests' if it is a member's, or
+         * their small requests would take all capacity that becomes free.
+         */
+        List<String> blockedLanes() {
+            return flow.guest() || !ANY_ACCOUNT.contains(request.servedBy())
+                    ? List.of(lane())
+                    : Stream.concat(
+                                    Stream.of(lane()),
+                                    ANY_ACCOUNT.stream().map(list -> lane(true, list)))
+                            .toList();
         }
     }
 
@@ -191,6 +221,7 @@ public final class AdmissionController {
     private void admit(Entry entry) {
         if (admitted.put(entry.applicant(), entry) == null) {
             admittedAccounts.add(entry.flow().account());
+            admittedGuests += entry.flow().guest() ? 1 : 0;
         }
     }
 
@@ -202,6 +233,7 @@ public final class AdmissionController {
             Entry released = admitted.remove(applicant);
             if (released != null) {
                 admittedAccounts.remove(released.flow().account());
+                admittedGuests -= released.flow().guest() ? 1 : 0;
                 admitWaiting(replies);
             }
         }
@@ -251,7 +283,10 @@ public final class AdmissionController {
             Problem rejection = tryAdmit(next.get(), entry, replies);
             if (rejection != null) {
                 full.put(entry.lane(), rejection);
-                skipped.add(entry.lane());
+                skipped.addAll(
+                        rejection.kind() == Problem.Kind.OVERLOADED
+                                ? entry.blockedLanes()
+                                : List.of(entry.lane()));
                 admitSmaller(entry, replies);
             }
             next = queue.next(skipped);
@@ -282,12 +317,9 @@ public final class AdmissionController {
     }
 
     private @Nullable Problem tryAdmit(Waiter<Entry> waiter, Entry entry, List<Reply> replies) {
-        int maxRunning = pool.maxConcurrentGenerations();
-        if (!admitted.containsKey(entry.applicant()) && admitted.size() >= maxRunning) {
-            return Problem.of(
-                    Problem.Kind.OVERLOADED,
-                    "%d generations are running, as many as this coordinator allows; try again soon."
-                            .formatted(maxRunning));
+        Problem full = admitted.containsKey(entry.applicant()) ? null : checkRunning(entry.flow());
+        if (full != null) {
+            return full;
         }
         RouteResult result = BudgetRouting.selectRoute(pool, entry.request());
         long now = clockMillis.getAsLong();
@@ -312,6 +344,28 @@ public final class AdmissionController {
         }
         replies.add(new Reply(entry.applicant(), result));
         return null;
+    }
+
+    /** Resumed generations can take guests above their share; the excess costs members nothing. */
+    private @Nullable Problem checkRunning(Flow flow) {
+        int maxRunning = pool.maxConcurrentGenerations();
+        AccessPolicy access = pool.access();
+        int maxGuests =
+                access.openSignup() || access.guests().needConsent()
+                        ? maxRunning - maxRunning / RESERVED_FOR_MEMBERS_DIVISOR
+                        : maxRunning;
+        if (admitted.size() - Math.max(0, admittedGuests - maxGuests) >= maxRunning) {
+            return Problem.of(
+                    Problem.Kind.OVERLOADED,
+                    "%d generations are running, as many as this coordinator allows; try again soon."
+                            .formatted(maxRunning));
+        }
+        return flow.guest() && admittedGuests >= maxGuests
+                ? Problem.of(
+                        Problem.Kind.OVERLOADED,
+                        "%d generations of guests and visitors are running, as many as this coordinator allows; try again soon."
+                                .formatted(maxGuests))
+                : null;
     }
 
     /**

@@ -7,7 +7,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.Deque;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -26,6 +25,10 @@ import org.jspecify.annotations.Nullable;
  * a pass one stride after the pass served last, however many requests it has; the stride is
  * inversely proportional to its weight. Ties go to the account that has waited longer. No account
  * starves, because passes only grow.
+ *
+ * <p>Guests and visitors take turns among themselves in the same way, but together they get the
+ * turns of one account: the one that is next among them. So more accounts gain nothing against
+ * members.
  *
  * <p>An account's {@linkplain Flow flows} share its turns by self-clocked fair queuing: a request's
  * finish tag is one cost above that of its flow's previous request, or of the request served last,
@@ -52,12 +55,16 @@ final class AdmissionQueue<T> {
 
     private final ToIntFunction<String> weights;
     private final SortedMap<String, AccountQueue<T>> byAccount = new TreeMap<>();
-    private final TreeSet<AccountQueue<T>> byPass =
-            new TreeSet<>(
-                    Comparator.comparingLong((AccountQueue<T> queue) -> queue.pass)
-                            .thenComparingLong(queue -> queue.arrival));
+    private final Schedule<T> members = new Schedule<>();
+    private final Schedule<T> guests = new Schedule<>();
     private final Deque<Long> servedMillis = new ArrayDeque<>();
-    private long globalPass;
+
+    /** The members' pass at the guests' last turn, or when they began to wait. */
+    private long guestsStart;
+
+    /** Orders the guests' turn among members with the same pass. */
+    private long guestsArrival;
+
     private long arrivals;
     private int size;
 
@@ -65,10 +72,15 @@ final class AdmissionQueue<T> {
      * The requests of one account that are served in arrival order.
      *
      * @param keyId the id of their API key; empty without one
+     * @param guest true for a guest or a visitor
      */
-    record Flow(String account, String keyId, Workload workload) {
+    record Flow(String account, String keyId, Workload workload, boolean guest) {
         static Flow of(Caller caller, Workload workload) {
-            return new Flow(caller.account(), caller.key().map(ApiKey::id).orElse(""), workload);
+            return new Flow(
+                    caller.account(),
+                    caller.key().map(ApiKey::id).orElse(""),
+                    workload,
+                    !caller.isVouched());
         }
 
         /** The inverse of the flow's share of its account's turns. */
@@ -92,18 +104,30 @@ final class AdmissionQueue<T> {
 
     private record Tagged<T>(Waiter<T> waiter, long finishTag) {}
 
+    /** Accounts in the order of their passes. */
+    private static final class Schedule<T> {
+        private final TreeSet<AccountQueue<T>> byPass =
+                new TreeSet<>(
+                        Comparator.comparingLong((AccountQueue<T> queue) -> queue.pass)
+                                .thenComparingLong(queue -> queue.arrival));
+        private long servedPass;
+    }
+
     /** One account's requests and its pass, which orders the accounts. */
     private static final class AccountQueue<T> {
         private final String account;
+        private final Schedule<T> schedule;
 
         /** In the order of their tags. */
         private final List<Tagged<T>> requests = new ArrayList<>();
 
         private long servedTag;
+        private long stride;
         private long pass;
         private long arrival;
 
-        AccountQueue(String account) {
+        AccountQueue(String account, Schedule<T> schedule) {
+            this.schedule = schedule;
             this.account = account;
         }
 
@@ -154,7 +178,7 @@ final class AdmissionQueue<T> {
 
     /** Queues a request after the others of its flow. */
     void add(Waiter<T> waiter) {
-        queueFor(waiter.flow().account()).add(waiter);
+        queueFor(waiter.flow()).add(waiter);
         size++;
     }
 
@@ -162,39 +186,70 @@ final class AdmissionQueue<T> {
      * Queues a request before the others of its account, because its last admission was in vain.
      */
     void addFirst(Waiter<T> waiter) {
-        queueFor(waiter.flow().account()).addFirst(waiter);
+        queueFor(waiter.flow()).addFirst(waiter);
         size++;
     }
 
-    private AccountQueue<T> queueFor(String account) {
-        AccountQueue<T> queue = byAccount.get(account);
+    private AccountQueue<T> queueFor(Flow flow) {
+        AccountQueue<T> queue = byAccount.get(flow.account());
         if (queue == null) {
-            queue = new AccountQueue<>(account);
+            if (flow.guest() && guests.byPass.isEmpty()) {
+                scheduleGuests();
+            }
+            queue = new AccountQueue<>(flow.account(), flow.guest() ? guests : members);
             schedule(queue);
         }
         return queue;
     }
 
     private void schedule(AccountQueue<T> queue) {
-        queue.pass = globalPass + MAX_STRIDE / Math.max(1, weights.applyAsInt(queue.account));
+        queue.stride = MAX_STRIDE / Math.max(1, weights.applyAsInt(queue.account));
+        queue.pass = queue.schedule.servedPass + queue.stride;
         queue.arrival = arrivals++;
         byAccount.put(queue.account, queue);
-        byPass.add(queue);
+        queue.schedule.byPass.add(queue);
+    }
+
+    private void scheduleGuests() {
+        guestsStart = members.servedPass;
+        guestsArrival = arrivals++;
     }
 
     private void remove(AccountQueue<T> queue) {
         byAccount.remove(queue.account);
-        byPass.remove(queue);
+        queue.schedule.byPass.remove(queue);
+    }
+
+    /** Returns the accounts in the order of service, with all guests at the guests' next turn. */
+    private List<AccountQueue<T>> inOrder() {
+        List<AccountQueue<T>> order = new ArrayList<>(members.byPass);
+        if (!guests.byPass.isEmpty()) {
+            long pass = guestsStart + guests.byPass.getFirst().stride;
+            long ahead =
+                    order.stream()
+                            .takeWhile(member ->
+                                    member.pass < pass
+                                            || (member.pass == pass
+                                                    && member.arrival < guestsArrival))
+                            .count();
+            order.addAll((int) ahead, guests.byPass);
+        }
+        return order;
     }
 
     /**
      * True if the queue, or the account's share of it, exceeds its limit. The only request of a
-     * workload may exceed the share, so that a batch cannot shut out the account's chat.
+     * workload may exceed the share, so that a batch cannot shut out the account's chat. Guests'
+     * requests do not count against a member's.
      */
     boolean isOverLimit(Flow flow, int maxSize) {
         int share = (maxSize + SHARES - 1) / SHARES;
         AccountQueue<T> own = byAccount.get(flow.account());
-        return size > maxSize
+        int counted =
+                flow.guest()
+                        ? size
+                        : members.byPass.stream().mapToInt(queue -> queue.requests.size()).sum();
+        return counted > maxSize
                 || (own != null
                         && own.requests.size() > share
                         && own.waiters().filter(w -> w.flow().workload() == flow.workload()).count()
@@ -207,7 +262,7 @@ final class AdmissionQueue<T> {
      * @param fullLanes the lanes to skip because they have no capacity
      */
     Optional<Waiter<T>> next(Set<String> fullLanes) {
-        return byPass.stream()
+        return inOrder().stream()
                 .flatMap(AccountQueue::waiters)
                 .filter(waiter -> !fullLanes.contains(waiter.lane()))
                 .findFirst();
@@ -215,7 +270,7 @@ final class AdmissionQueue<T> {
 
     /** Returns the requests of a lane, by account in queue order. */
     List<Waiter<T>> inLane(String lane) {
-        return byPass.stream()
+        return inOrder().stream()
                 .flatMap(AccountQueue::waiters)
                 .filter(waiter -> waiter.lane().equals(lane))
                 .toList();
@@ -228,7 +283,11 @@ final class AdmissionQueue<T> {
             throw new IllegalStateException("the served request is not in the queue");
         }
         size--;
-        globalPass = Math.max(globalPass, queue.pass);
+        queue.schedule.servedPass = Math.max(queue.schedule.servedPass, queue.pass);
+        if (queue.schedule == guests) {
+            members.servedPass = Math.max(members.servedPass, guestsStart + queue.stride);
+            scheduleGuests();
+        }
         remove(queue);
         if (!queue.requests.isEmpty()) {
             schedule(queue);
@@ -242,13 +301,11 @@ final class AdmissionQueue<T> {
     /** Removes and returns the matching requests, in queue order within each account. */
     List<Waiter<T>> removeIf(Predicate<Waiter<T>> filter) {
         List<Waiter<T>> removed = new ArrayList<>();
-        for (Iterator<AccountQueue<T>> queues = byPass.iterator(); queues.hasNext(); ) {
-            AccountQueue<T> queue = queues.next();
+        for (AccountQueue<T> queue : inOrder()) {
             queue.waiters().filter(filter).forEach(removed::add);
             queue.requests.removeIf(queued -> filter.test(queued.waiter()));
             if (queue.requests.isEmpty()) {
-                queues.remove();
-                byAccount.remove(queue.account);
+                remove(queue);
             }
         }
         size -= removed.size();
@@ -267,7 +324,7 @@ final class AdmissionQueue<T> {
      * Estimates the 1-based position, assuming equal weights and no new arrivals; 0 if not queued.
      */
     int position(Predicate<Waiter<T>> wanted) {
-        for (AccountQueue<T> own : byPass) {
+        for (AccountQueue<T> own : inOrder()) {
             int rounds = 0;
             for (Tagged<T> queued : own.requests) {
                 if (wanted.test(queued.waiter())) {
@@ -285,12 +342,21 @@ final class AdmissionQueue<T> {
      */
     private int countAhead(AccountQueue<T> own, int rounds) {
         int ahead = 0;
+        int guestTurns = own.schedule == guests ? size : rounds + 1;
         boolean earlier = true;
-        for (AccountQueue<T> queue : byPass) {
+        for (AccountQueue<T> queue : inOrder()) {
+            int requests = Math.min(queue.requests.size(), earlier ? rounds + 1 : rounds);
             if (queue == own) {
                 earlier = false;
+            } else if (queue.schedule == guests) {
+                int turns =
+                        Math.min(
+                                requests,
+                                earlier || own.schedule == guests ? guestTurns : guestTurns - 1);
+                ahead += turns;
+                guestTurns -= turns;
             } else {
-                ahead += Math.min(queue.requests.size(), earlier ? rounds + 1 : rounds);
+                ahead += requests;
             }
         }
         return ahead;

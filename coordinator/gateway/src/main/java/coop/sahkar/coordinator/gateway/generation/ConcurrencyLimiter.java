@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.generation;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.LimitProblems;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
@@ -54,6 +55,7 @@ public final class ConcurrencyLimiter {
                     (_, error) -> LOG.error("internal error in an account's queue", error));
     private final Map<Owner, Backlog> backlogs = new LinkedHashMap<>();
     private final AtomicInteger queued = new AtomicInteger();
+    private int queuedOfMembers;
     private boolean pollScheduled;
     private boolean closed;
 
@@ -78,6 +80,7 @@ public final class ConcurrencyLimiter {
     /** A run's claim to a slot, first queued and then held. */
     final class Slot {
         private final Owner owner;
+        private final Caller caller;
         private final Tier tier;
         private final QuotaRequest quota;
         private final Runnable onGranted;
@@ -89,6 +92,7 @@ public final class ConcurrencyLimiter {
         private Slot(
                 Caller caller, Workload workload, Runnable onGranted, Consumer<Problem> onRefused) {
             this.owner = new Owner(caller.account(), workload == Workload.EMBEDDING);
+            this.caller = caller;
             this.tier = caller.tier();
             this.quota =
                     QuotaRequest.forSlot(UUID.randomUUID().toString(), caller.account(), workload);
@@ -157,6 +161,7 @@ public final class ConcurrencyLimiter {
         backlog.queue.add(new Waiter<>(slot, flow, flow.workload().name(), now()));
         backlog.waiting.add(slot);
         queued.incrementAndGet();
+        queuedOfMembers += slot.caller.isVouched() ? 1 : 0;
         startPass(backlog);
         schedulePoll();
     }
@@ -225,7 +230,7 @@ public final class ConcurrencyLimiter {
                 slot.onGranted.run();
             }
             case LimitDecision.Refused refused when refused.limit() == Limit.TOKENS_PER_DAY ->
-                    refuse(backlog, slot, Problems.rateLimited(slot.tier, refused));
+                    refuse(backlog, slot, LimitProblems.rateLimited(pool, slot.caller, refused));
             case LimitDecision.Refused _ -> {
                 backlog.fullLanes.add(waiter.lane());
                 refuseOverflow(backlog, slot);
@@ -233,7 +238,10 @@ public final class ConcurrencyLimiter {
         }
     }
 
-    /** Rejects the newest runs of the blocked run's workload, as far as they exceed the bounds. */
+    /**
+     * Rejects the newest runs of the blocked run's workload, as far as they exceed the bounds.
+     * Guests' runs do not count against a member's.
+     */
     private void refuseOverflow(Backlog backlog, Slot blocked) {
         boolean embeddings = blocked.owner.embeddings();
         int maxWaiting =
@@ -245,7 +253,8 @@ public final class ConcurrencyLimiter {
         int overflow =
                 Math.max(
                         lane.size() - maxWaiting,
-                        queued.get() - GatewayLimits.MAX_WAITING_IN_ACCOUNT_QUEUES);
+                        (blocked.caller.isVouched() ? queuedOfMembers : queued.get())
+                                - GatewayLimits.MAX_WAITING_IN_ACCOUNT_QUEUES);
         for (Slot slot : lane.reversed().subList(0, Math.clamp(overflow, 0, lane.size()))) {
             String limit =
                     embeddings
@@ -253,7 +262,10 @@ public final class ConcurrencyLimiter {
                             : "%d concurrent requests for tier '%s'"
                                     .formatted(slot.tier.concurrentSessions(), slot.tier.name());
             int retryMillis = backlog.queue.retryAfterMillis(now());
-            refuse(backlog, slot, Problems.accountQueueFull(limit, retryMillis));
+            refuse(
+                    backlog,
+                    slot,
+                    LimitProblems.accountQueueFull(pool, slot.caller, limit, retryMillis));
         }
     }
 
@@ -266,6 +278,7 @@ public final class ConcurrencyLimiter {
         if (backlog.waiting.remove(slot)) {
             backlog.queue.removeIf(waiter -> waiter.item().equals(slot));
             queued.decrementAndGet();
+            queuedOfMembers -= slot.caller.isVouched() ? 1 : 0;
             slot.queuePosition = 0;
         }
     }

@@ -4,28 +4,23 @@ import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.usage.UsageMeter;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Meters the tokens that one generation delivers. A head may report a new route; its stages earn
- * credit only if a coordinator signed it. Confined to one thread.
- */
+/** Meters the tokens that one generation delivers. Confined to one thread. */
 final class GenerationMeter {
-    private final UsageService usage;
+
     private final UsageMeter meter;
     private final CachedShare cached = new CachedShare();
     private int alreadyBilledTokens;
-    private @Nullable Ticket route;
 
     /**
      * For a resumed generation, the prompt and the tokens already delivered are billed by the
      * previous coordinator.
      */
     GenerationMeter(UsageService usage, String account, GenerateRequest request) {
-        this.usage = usage;
+
         this.alreadyBilledTokens = request.getResume().getHeardTokens();
         boolean resumed = alreadyBilledTokens + request.getResume().getCommittedCount() > 0;
         int promptTokens = resumed ? 0 : RequestRules.estimatePromptTokens(request);
@@ -36,8 +31,7 @@ final class GenerationMeter {
 
     /** Attributes the following tokens to a route that this coordinator selected. */
     void onRoute(Ticket ticket) {
-        route = ticket;
-        meter.setRoute(ticket, true);
+        meter.setRoute(ticket);
     }
 
     /** Meters an event that has been validated against the head's earlier events. */
@@ -49,28 +43,8 @@ final class GenerationMeter {
             alreadyBilledTokens -= replayed;
             meter.onTokens(tokens - replayed, nowMillis);
         } else if (event.hasRerouted() && current != null) {
-            boolean verified = isSigned(event, current);
-            route = current;
-            meter.setRoute(current, verified);
+            meter.setRoute(current);
         }
-    }
-
-    private boolean isSigned(GenerationEvent event, Ticket claimed) {
-        Ticket previous = route;
-        // Expiry is for the workers to enforce; the work was done either way.
-        Tickets.Opened opened = Tickets.open(event.getRerouted().getTicket(), usage::ticketKey, 0);
-        Ticket signed =
-                switch (opened) {
-                    case Tickets.Valid(var sealed) -> sealed.ticket();
-                    case Tickets.Expired(var sealed, var _) -> sealed.ticket();
-                    case Tickets.Refused(var _) -> null;
-                };
-        return signed != null
-                && previous != null
-                && signed.session().equals(previous.session())
-                && signed.epoch() == claimed.epoch()
-                && signed.modelId().equals(previous.modelId())
-                && signed.stages().equals(claimed.stages());
     }
 
     void onFinished(long nowMillis) {

@@ -73,6 +73,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private volatile ConcurrencyLimiter.@Nullable Slot slot;
     private @Nullable PrefixReuse prefixReuse;
     private @Nullable SealedTicket signedTicket;
+    private boolean guestsTookPart;
 
     GenerationRun(
             GenerationRunner runner,
@@ -348,6 +349,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
         if (prefixReuse != null) {
             prefixReuse.onRoute(ticket, now());
         }
+        guestsTookPart |= hasGuests(ticket);
         meter.onRoute(ticket);
         runner.standbys().onRoute(ticket);
         RunRequest run =
@@ -365,6 +367,20 @@ public final class GenerationRun implements AdmissionController.Applicant {
         }
     }
 
+    private boolean hasGuests(Ticket ticket) {
+        return ticket.stages().stream()
+                .map(RouteStage::workerId)
+                .anyMatch(pool.standings()::isStranger);
+    }
+
+    private boolean isUnsignedRoute(GenerationEvent event) {
+        Ticket current = machine.ticket();
+        return event.hasRerouted()
+                && (current == null
+                        || !HeadEvents.isSigned(
+                                event.getRerouted(), current, pool.usage()::ticketKey));
+    }
+
     /** Turns the callbacks of one call into events. */
     private final class CallReceiver implements HeadCall.Receiver {
         private final Call call;
@@ -375,7 +391,11 @@ public final class GenerationRun implements AdmissionController.Applicant {
 
         @Override
         public void onEvent(HeadCall source, GenerationEvent event) {
-            submit(new Event.Received(call, event));
+            syncContext.execute(() ->
+                    handle(
+                            isUnsignedRoute(event)
+                                    ? new Event.UnsignedRoute(call)
+                                    : new Event.Received(call, event)));
         }
 
         @Override
@@ -396,10 +416,13 @@ public final class GenerationRun implements AdmissionController.Applicant {
             case ClientAction.Deliver(var event) -> deliver(event);
             case ClientAction.DeliverRoute(var event, var ticket, int firstEpoch) -> {
                 ResumePoint point = resumePoint(ticket, firstEpoch);
+                boolean guests = hasGuests(ticket);
+                guestsTookPart |= guests;
                 deliver(
                         event.hasStarted()
-                                ? ResumePoints.addToStarted(event, point, pool.coordinators())
-                                : ResumePoints.addToRerouted(event, point));
+                                ? ResumePoints.addToStarted(
+                                        event, point, guests, pool.coordinators())
+                                : ResumePoints.addToRerouted(event, point, guests));
             }
             case ClientAction.NotifyWaiting(long millis, var session) ->
                     listener.onWaiting(millis, waitReason(session));
@@ -475,7 +498,11 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     pool.repairLog().onFinished(session, epoch);
             case Report.WorkerFailed(var workerId, var problem, var _) ->
                     LOG.info("worker {} failed a generation: {}", workerId, problem.kind());
-            case Report.ModelFailed(var modelId, var cause) -> pool.modelFailed(modelId, cause);
+            case Report.ModelFailed(var modelId, var cause) -> {
+                if (!guestsTookPart) { // a guest's word must not take a model from everyone
+                    pool.modelFailed(modelId, cause);
+                }
+            }
             case Report.Completed(var ticket, boolean hasTokens) -> {
                 meter.onFinished(now());
                 if (prefixReuse != null) {

@@ -176,6 +176,9 @@ public final class GenerationStateMachine {
         /** A head sent an event. */
         record Received(Call call, GenerationEvent event) implements Event {}
 
+        /** A head switched to a route that no coordinator signed. */
+        record UnsignedRoute(Call call) implements Event {}
+
         /**
          * A call was closed, or could not be started.
          *
@@ -433,6 +436,11 @@ public final class GenerationStateMachine {
                 findRoute();
             }
             case Event.Received(var call, var received) -> onReceived(call, received);
+            case Event.UnsignedRoute(var call) -> {
+                if (call.equals(head)) {
+                    onViolation(call, "switched to a route that no coordinator signed");
+                }
+            }
             case Event.CallClosed closed -> onCallClosed(closed);
             case Event.Probed(var call, boolean alive) -> onProbed(call, alive);
             case Event.Tick tick -> onTick(tick);
@@ -588,7 +596,7 @@ public final class GenerationStateMachine {
             return;
         }
         if (event.getPrefilled().hasHeartbeat()) {
-            onHeartbeat(call, event);
+            onHeartbeat(call, HeadEvents.sanitize(event, request, currentTicket()));
             return;
         }
         lastPosition = null;
@@ -609,7 +617,10 @@ public final class GenerationStateMachine {
         } else if (event.hasFinished()) {
             head = null;
             emit(new Report.Completed(currentTicket(), plan.hasTokens()));
-            end(event.toBuilder().setFinished(plan.finish(event.getFinished())).build());
+            end(
+                    GenerationEvent.newBuilder()
+                            .setFinished(plan.finish(event.getFinished(), request))
+                            .build());
         } else {
             onProgress(call, event);
         }
@@ -621,11 +632,9 @@ public final class GenerationStateMachine {
         lastEventMillis = nowMillis;
         headMonitor.onHeartbeat(nowMillis);
         Heartbeat beat = event.getPrefilled().getHeartbeat();
-        boolean known = beat.getPosition() >= 0 && beat.getPosition() < beat.getTarget();
+        boolean known = beat.getPosition() < beat.getTarget();
         if (known && lastPosition != null && lastPosition.getPosition() != beat.getPosition()) {
-            GenerationEvent.Builder progress = event.toBuilder();
-            progress.getPrefilledBuilder().getHeartbeatBuilder().clearReason();
-            deliver(new ClientAction.Deliver(progress.build()));
+            deliver(new ClientAction.Deliver(event));
         } else {
             emit(new HeadAction.RequestEvent(call));
         }
@@ -658,15 +667,25 @@ public final class GenerationStateMachine {
         emit(new RoutingAction.Measure(contextLength));
     }
 
-    private void onProgress(Call call, GenerationEvent event) {
-        ResumePlan.EventAction verdict = plan.onEvent(event);
+    private void onViolation(Call call, String predicate) {
+        cancelCalls("it violated the protocol");
+        onWorkerFailed(call.workerId(), Problems.workerLost(call.workerId(), predicate), true);
+    }
+
+    private void onProgress(Call call, GenerationEvent reported) {
+        if (plan.committed().size() + reported.getDelta().getTokensCount()
+                        > HeadEvents.maxCompletionTokens(request)
+                && reported.hasDelta()) {
+            onViolation(call, "sent more tokens than the request allows");
+            return;
+        }
+        ResumePlan.EventAction verdict = plan.onEvent(reported);
         if (verdict instanceof ResumePlan.EventAction.Violation(String message)) {
-            cancelCalls("it violated the protocol");
-            Problem problem = Problems.workerLost(call.workerId(), message);
-            onWorkerFailed(call.workerId(), problem, true);
+            onViolation(call, message);
             return;
         }
         Ticket ticket = currentTicket();
+        GenerationEvent event = HeadEvents.sanitize(reported, request, ticket);
         emit(new Report.Accepted(event, ticket));
         boolean forward = verdict instanceof ResumePlan.EventAction.Forward;
         if (event.hasStarted() || event.hasRerouted()) {
@@ -1091,7 +1110,11 @@ public final class GenerationStateMachine {
             if (promptTokens >= 0) {
                 return new EventAction.Violation("started one generation twice");
             }
-            promptTokens = event.getStarted().getPromptTokens();
+            int reported = event.getStarted().getPromptTokens();
+            if (reported < 0 || (ticket != null && reported > ticket.maxPositions())) {
+                return new EventAction.Violation("reported a longer prompt than its ticket allows");
+            }
+            promptTokens = reported;
             lastPromptTokens = promptTokens;
             if (startForwarded) {
                 return new EventAction.Drop();
@@ -1150,16 +1173,14 @@ public final class GenerationStateMachine {
             return new EventAction.Forward(event);
         }
 
-        /**
-         * Adjusts the final event so that its token count covers every head that took part, and no
-         * more than the prompt counts as cached.
-         */
-        Finished finish(Finished finished) {
-            int prompt = Math.max(0, finished.getPromptTokens());
-            return finished.toBuilder()
-                    .setCompletionTokens(Math.max(finished.getCompletionTokens(), committed.size()))
-                    .setReusedTokens(Math.clamp(finished.getReusedTokens(), 0, prompt))
-                    .build();
+        /** Bounds the counts of the current head's final event. */
+        Finished finish(Finished finished, GenerateRequest request) {
+            return HeadEvents.finished(
+                    finished,
+                    request,
+                    Objects.requireNonNull(ticket),
+                    Math.max(0, promptTokens),
+                    committed.size());
         }
 
         /**

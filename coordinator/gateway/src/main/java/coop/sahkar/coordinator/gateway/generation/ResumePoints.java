@@ -33,9 +33,12 @@ public final class ResumePoints {
 
     /** Adds the resume point and the coordinators' addresses to the head's start event. */
     static GenerationEvent addToStarted(
-            GenerationEvent event, @Nullable ResumePoint point, List<String> coordinators) {
+            GenerationEvent event,
+            @Nullable ResumePoint point,
+            boolean guests,
+            List<String> coordinators) {
         GenerationEvent.Builder builder = event.toBuilder();
-        builder.getStartedBuilder().addAllCoordinators(coordinators);
+        builder.getStartedBuilder().addAllCoordinators(coordinators).setGuestWorkers(guests);
         if (point != null) {
             builder.getStartedBuilder().setResume(point);
         }
@@ -52,8 +55,10 @@ public final class ResumePoints {
                 .build();
     }
 
-    static GenerationEvent addToRerouted(GenerationEvent event, @Nullable ResumePoint point) {
+    static GenerationEvent addToRerouted(
+            GenerationEvent event, @Nullable ResumePoint point, boolean guests) {
         GenerationEvent.Builder builder = event.toBuilder();
+        builder.getReroutedBuilder().setGuestWorkers(guests);
         if (point != null) {
             builder.getReroutedBuilder().setResume(point);
         }

@@ -36,8 +36,13 @@ final class SessionSizer {
 
     /** Positions for prompt and completion, estimated without asking a head. */
     int estimate(GenerateRequest request) {
-        int template = request.hasChat() ? templateTokens.getOrDefault(request.getModel(), 0) : 0;
+        int template = request.hasChat() ? templateTokens.getOrDefault(key(request), 0) : 0;
         return RequestRules.positionsToReserve(request) + template;
+    }
+
+    /** A head's count applies only to the requests that it may serve. */
+    private static String key(GenerateRequest request) {
+        return request.getModel() + request.getServedByList();
     }
 
     /** Exact positions for a chat and its completion; the whole context if no head can count. */
@@ -52,7 +57,7 @@ final class SessionSizer {
                         if (templateTokens.size() >= MAX_MODELS) {
                             templateTokens.clear();
                         }
-                        templateTokens.put(model, probe.getTokensCount());
+                        templateTokens.put(key(request), probe.getTokensCount());
                     }
                     return heads.tokenize(
                             heads.selectRoute(model, request.getServedByList(), images),

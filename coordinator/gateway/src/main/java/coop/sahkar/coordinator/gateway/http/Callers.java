@@ -119,6 +119,11 @@ public final class Callers {
         }
     }
 
+    /** Withdraws the default consent to guests' workers, for a request with tools. */
+    static void restrictForTools(ServiceRequestContext context) {
+        context.setAttr(CALLER, of(context).forTools());
+    }
+
     /**
      * Narrows the stored caller's {@code served_by} list.
      *

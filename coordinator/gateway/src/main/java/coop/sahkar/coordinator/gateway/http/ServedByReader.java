@@ -6,17 +6,28 @@ import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.RequestBody;
+import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Applies a request's {@code served_by} header and field to its authenticated caller. Each narrows
- * the list; an invalid one throws {@link InvalidRequestException}.
+ * the list; an invalid one throws {@link InvalidRequestException}. A request with tools reaches
+ * guests' workers only by explicit choice, because its caller will run the calls.
  */
 public final class ServedByReader {
-    private static final String HEADER = "x-sahkar-served-by";
+    /** In a request, a {@code served_by} list. In a response, which kind of workers served it. */
+    public static final String HEADER = "x-sahkar-served-by";
 
     private ServedByReader() {}
+
+    /** Returns the caller of a gRPC generation. */
+    public static Caller applyToGrpc(ServiceRequestContext context, GenerateRequest request) {
+        if (request.getChat().getToolsCount() > 0) {
+            Callers.restrictForTools(context);
+        }
+        return applyToGrpc(context, request.getServedByList());
+    }
 
     /** Returns the caller of a gRPC call, whose field is empty if it is absent. */
     public static Caller applyToGrpc(ServiceRequestContext context, List<String> field) {
@@ -34,6 +45,10 @@ public final class ServedByReader {
             fields = RequestBody.parse(body);
         } catch (InvalidRequestException _) {
             return; // the endpoint uses the same parser, and reports the error
+        }
+        // Every API has its tools in this field.
+        if (!fields.object().path("tools").isEmpty()) {
+            Callers.restrictForTools(context);
         }
         applyField(context, fields);
         // Ollama's clients put extra parameters here.

@@ -73,8 +73,12 @@ public final class TokenizerService extends JsonService {
                         .acquireWithoutSession(Callers.of(context))
                         .thenCompose(decision ->
                                 answer(context, httpRequest, decision)
-                                        .thenApply(
-                                                response -> decision.headers().applyTo(response))));
+                                        .thenApply(response ->
+                                                decision.headers()
+                                                        .applyTo(
+                                                                dispatcher.withServedBy(
+                                                                        Callers.of(context),
+                                                                        response)))));
     }
 
     private CompletableFuture<HttpResponse> answer(

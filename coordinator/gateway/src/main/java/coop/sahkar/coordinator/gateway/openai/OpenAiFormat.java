@@ -22,6 +22,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Started;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -57,6 +58,11 @@ public final class OpenAiFormat implements ApiFormat {
         this.textOffsets = new int[choices];
         this.rules = rules;
         this.parsers = new OutputParser[choices];
+    }
+
+    @Override
+    public Optional<String> responseId() {
+        return Optional.of(completionJson.id());
     }
 
     @Override

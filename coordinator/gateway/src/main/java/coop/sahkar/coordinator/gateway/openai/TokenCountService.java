@@ -73,7 +73,9 @@ public final class TokenCountService extends JsonService {
                                                             var _)
                                             ? CompletableFuture.completedFuture(
                                                     dialect.errorResponse(problem))
-                                            : countTokens(context, request, dialect)));
+                                            : countTokens(context, request, dialect))
+                            .thenApply(response ->
+                                    dispatcher.withServedBy(Callers.of(context), response)));
         } catch (InvalidRequestException invalid) {
             return dialect.errorResponse(invalid.problem());
         }

@@ -18,6 +18,7 @@ import coop.sahkar.proto.v1.Started;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -93,6 +94,11 @@ final class ResponsesFormat implements ApiFormat {
         envelope.set(
                 "metadata", Objects.requireNonNullElse(request.get("metadata"), Json.object()));
         return envelope;
+    }
+
+    @Override
+    public Optional<String> responseId() {
+        return Optional.of(envelope.path("id").asString());
     }
 
     @Override

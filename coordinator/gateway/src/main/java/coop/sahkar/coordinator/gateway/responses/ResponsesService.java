@@ -168,16 +168,29 @@ public final class ResponsesService extends JsonService {
     /** Stored text must not reach workers that its own request excluded. */
     private ResponseStore.@Nullable StoredResponse findToContinue(String id, Caller caller) {
         ResponseStore.StoredResponse stored = store.find(id, caller.account(), time.unixMillis());
-        if (stored != null
-                && !stored.servedBy().isEmpty()
-                && (caller.servedBy().isEmpty()
-                        || !stored.servedBy().containsAll(caller.servedBy()))) {
+        if (stored != null && !covers(explicit(stored.servedBy()), explicit(caller.servedBy()))) {
             throw new InvalidRequestException(
                     ServedBy.FIELD,
                     "The stored response is restricted to the workers of %s; set served_by to those accounts or some of them."
-                            .formatted(String.join(", ", stored.servedBy())));
+                            .formatted(String.join(", ", explicit(stored.servedBy()))));
         }
         return stored;
+    }
+
+    /** Replaces the empty {@code served_by} list by what it means in this pool. */
+    private List<String> explicit(List<String> servedBy) {
+        boolean needConsent = dispatcher.runner().pool().access().guests().needConsent();
+        return servedBy.isEmpty()
+                ? List.of(needConsent ? ServedBy.MEMBERS : ServedBy.ANYONE)
+                : servedBy;
+    }
+
+    private boolean covers(List<String> allowed, List<String> requested) {
+        List<String> added = requested.stream().filter(entry -> !allowed.contains(entry)).toList();
+        return added.isEmpty()
+                || allowed.contains(ServedBy.ANYONE)
+                || (allowed.contains(ServedBy.MEMBERS)
+                        && !dispatcher.runner().pool().standings().allowsGuests(added));
     }
 
     /** Finds an item of a stored response; an item's id contains its response's id. */

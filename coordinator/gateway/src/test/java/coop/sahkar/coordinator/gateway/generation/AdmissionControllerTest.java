@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.limits.Workload;
@@ -114,6 +115,62 @@ class AdmissionControllerTest {
     }
 
     private static Flow flow(String account) {
-        return new Flow(account, "", Workload.BATCH);
+        return new Flow(account, "", Workload.BATCH, false);
+    }
+
+    @Test
+    void guestsFillNeitherTheRunningSlotsNorTheQueueForMembers() {
+        try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
+            ScriptedPool pool = new ScriptedPool(time);
+            pool.open();
+            pool.add("a", "127.0.0.1:1");
+            pool.maxConcurrent = 4;
+            pool.maxWaiting = 4;
+            AdmissionController admission =
+                    new AdmissionController(
+                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
+            List<RouteResult> guests = new ArrayList<>();
+            List<RouteResult> members = new ArrayList<>();
+            for (int i = 0; i < 20; i++) {
+                admission.enqueue(guests::add, guest("guest" + i), query);
+            }
+            admission.admitResumed(guests::add, guest("resumed"), query);
+
+            admission.enqueue(members::add, flow("asha"), query);
+            admission.enqueue(members::add, flow("bela"), query);
+
+            assertThat(guests)
+                    .hasSize(16)
+                    .filteredOn(RouteResult.Found.class::isInstance)
+                    .hasSize(3);
+            assertThat(members).singleElement().isInstanceOf(RouteResult.Found.class);
+            assertThat(admission.queuedCount()).isEqualTo(5);
+        }
+    }
+
+    @Test
+    void guestsDoNotTakeTheCapacityThatAMemberWaitsFor() {
+        try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
+            ScriptedPool pool = new ScriptedPool(time);
+            pool.add("a", "127.0.0.1:1");
+            pool.maxWaiting = 4;
+            pool.refusal = Problem.of(Problem.Kind.OVERLOADED, "Full.");
+            AdmissionController admission =
+                    new AdmissionController(
+                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            RouteQuery query = RouteQuery.newSession(ScriptedPool.NAME, 1);
+            List<RouteResult> results = new ArrayList<>();
+
+            admission.enqueue(results::add, flow("asha"), query);
+            admission.enqueue(
+                    results::add, guest("guest"), query.withServedBy(List.of(ServedBy.ANYONE)));
+
+            assertThat(results).isEmpty();
+        }
+    }
+
+    private static Flow guest(String account) {
+        return new Flow(account, "", Workload.BATCH, true);
     }
 }

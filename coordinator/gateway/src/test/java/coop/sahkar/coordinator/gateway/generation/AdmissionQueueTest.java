@@ -193,7 +193,7 @@ class AdmissionQueueTest {
                         case 'b' -> Workload.BATCH;
                         default -> Workload.INTERACTIVE;
                     };
-            Flow flow = new Flow("a", request.startsWith("k") ? "other" : "", workload);
+            Flow flow = new Flow("a", request.startsWith("k") ? "other" : "", workload, false);
             queue.add(new Waiter<>(request, flow, "m", 0));
         }
         assertThat(serveAll(Set.of())).isEqualTo(served);
@@ -203,7 +203,7 @@ class AdmissionQueueTest {
     void aBatchThatFillsItsAccountsShareLeavesOnePlaceForItsChat() {
         add("a1", "m");
         add("a2", "m");
-        Flow chat = new Flow("a", "", Workload.INTERACTIVE);
+        Flow chat = new Flow("a", "", Workload.INTERACTIVE, false);
         queue.add(new Waiter<>("chat1", chat, "m", 0));
         assertThat(queue.isOverLimit(chat, 4)).isFalse();
         queue.add(new Waiter<>("chat2", chat, "m", 0));
@@ -211,7 +211,7 @@ class AdmissionQueueTest {
     }
 
     private static Flow flow(String account) {
-        return new Flow(account, "", Workload.BATCH);
+        return new Flow(account, "", Workload.BATCH, false);
     }
 
     private void add(String request, String model) {
@@ -231,5 +231,17 @@ class AdmissionQueueTest {
             next = queue.next(full);
         }
         return served.stream().collect(Collectors.joining(" "));
+    }
+
+    @Test
+    void guestsTogetherGetTheTurnsOfOneAccount() {
+        for (String guest : List.of("p", "q", "r", "s")) {
+            queue.add(new Waiter<>(guest, new Flow(guest, "", Workload.BATCH, true), "m", 0));
+        }
+        add("a1", "m");
+        add("a2", "m");
+
+        assertThat(queue.position(waiter -> waiter.item().equals("a2"))).isEqualTo(4);
+        assertThat(serveAll(Set.of())).isEqualTo("p a1 q a2 r s");
     }
 }

@@ -171,14 +171,14 @@ class GenerationStateMachineTest {
         List<Action> actions = new ArrayList<>();
         for (int second = 0; second < 3_600; second++) {
             nowMillis += 1_000;
-            actions.addAll(receive(CALL_A, heartbeat(second / 60, 60)));
+            actions.addAll(receive(CALL_A, heartbeat(second / 180, POSITIONS)));
             actions.addAll(handle(TICK));
         }
         assertThat(machine.state()).isEqualTo(State.STREAMING);
         assertThat(actions)
                 .filteredOn(ClientAction.Deliver.class::isInstance)
-                .hasSize(59)
-                .endsWith(new ClientAction.Deliver(heartbeat(59, 60)));
+                .hasSize(POSITIONS - 1)
+                .endsWith(new ClientAction.Deliver(heartbeat(POSITIONS - 1, POSITIONS)));
 
         nowMillis += GenerationStateMachine.HeadMonitor.MIN_SILENCE_MILLIS;
         assertThat(handle(TICK)).anyMatch(HeadAction.Probe.class::isInstance);

@@ -16,6 +16,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Rerouted;
 import coop.sahkar.proto.v1.Started;
@@ -210,9 +211,11 @@ class ResumePlanTest {
         assertThat(plan.onEvent(delta(10, "b", 104))).isInstanceOf(EventAction.Forward.class);
         assertThat(plan.isPrefilling()).isFalse();
         Finished own = Finished.newBuilder().setCompletionTokens(1).build();
-        assertThat(plan.finish(own).getCompletionTokens()).isEqualTo(4);
+        assertThat(plan.finish(own, GenerateRequest.getDefaultInstance()).getCompletionTokens())
+                .isEqualTo(4);
         Finished all = Finished.newBuilder().setCompletionTokens(5).build();
-        assertThat(plan.finish(all)).isEqualTo(all);
+        assertThat(plan.finish(all, GenerateRequest.getDefaultInstance()).getCompletionTokens())
+                .isEqualTo(5);
     }
 
     @Test

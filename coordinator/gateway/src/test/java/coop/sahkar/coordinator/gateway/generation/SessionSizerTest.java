@@ -8,9 +8,12 @@ import coop.sahkar.coordinator.gateway.ScriptedHead;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
+import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.Started;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
@@ -55,9 +58,15 @@ class SessionSizerTest {
             return;
         }
         call.started(Started.newBuilder().setPromptTokens(prompt));
-        call.finished(
-                FinishReason.FINISH_REASON_LENGTH,
-                Math.min(run.getRequest().getMaxTokens(), positions - prompt));
+        int tokens = Math.min(run.getRequest().getMaxTokens(), positions - prompt);
+        call.out.onNext(
+                GenerationEvent.newBuilder()
+                        .setDelta(
+                                Delta.newBuilder()
+                                        .setPosition(prompt)
+                                        .addAllTokens(Collections.nCopies(tokens, 1)))
+                        .build());
+        call.finished(FinishReason.FINISH_REASON_LENGTH, tokens);
     }
 
     private Caller.Reply sendChat() {

@@ -250,7 +250,7 @@ final class VirtualGeneration {
         boolean resuming = call.number() > 1;
         repairPending |= resuming;
         wasRepaired |= resuming;
-        meter.setRoute(sealed.ticket(), true);
+        meter.setRoute(sealed.ticket());
         trace((resuming ? "switches head: " : "starts on route ") + formatRoute(sealed.ticket()));
         calls.keySet().removeIf(earlier -> !machine.isOpen(earlier));
         VirtualWorker worker = world.worker(call.workerId());
@@ -374,7 +374,7 @@ final class VirtualGeneration {
                 if (event.hasRerouted()) {
                     repairPending = true;
                     wasRepaired = true;
-                    meter.setRoute(ticket, true);
+                    meter.setRoute(ticket);
                 } else if (event.hasDelta()) {
                     meter.onTokens(event.getDelta().getTokensCount(), world.nowMillis());
                 }
