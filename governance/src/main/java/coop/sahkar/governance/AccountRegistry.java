@@ -198,8 +198,8 @@ public record AccountRegistry(
         SortedMap<String, Account> otherAccounts = new TreeMap<>(accounts);
         SortedMap<String, ApiKey> otherKeys = new TreeMap<>(keys);
         SortedMap<String, Long> otherTokens = new TreeMap<>(dayUsage.tokens());
-        ids.forEach(otherAccounts::remove);
-        ids.forEach(otherTokens::remove);
+        otherAccounts.keySet().removeIf(ids::contains);
+        otherTokens.keySet().removeIf(ids::contains);
         otherKeys.values().removeIf(key -> ids.contains(key.accountId()));
         return new AccountRegistry(
                 access,

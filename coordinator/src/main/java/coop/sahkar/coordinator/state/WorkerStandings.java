@@ -75,7 +75,7 @@ public final class WorkerStandings {
     }
 
     private Optional<Account> account(String workerId) {
-        return owner(workerId).map(accounts.accounts()::get);
+        return owner(workerId).map(id -> accounts.accounts().get(id));
     }
 
     /** Returns the id of the account whose join token enrolled a worker. */

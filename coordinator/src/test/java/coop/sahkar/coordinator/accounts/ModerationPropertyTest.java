@@ -108,7 +108,7 @@ class ModerationPropertyTest extends OpenPoolFixture {
                                     now));
             default ->
                     new Command.ManageAccounts(
-                            Kind.values()[random.nextInt(Kind.values().length)],
+                            List.of(Kind.values()).get(random.nextInt(Kind.values().length)),
                             random.nextInt(4) == 0
                                     ? List.of(account.id(), anyAccount().id())
                                     : List.of(account.id()),
