@@ -787,7 +787,7 @@ class ReleasedDataIT {
         environment.put("HOME", scratch.toString());
         environment.put("SAHKAR_DATA", data().toString());
         InProcessCli.Run run = InProcessCli.run(environment, command);
-        assertThat(run.exitCode()).as(run.err()).isZero();
+        assertThat(run.exitCode()).as(run.err() + run.out()).isZero();
         return run.out();
     }
 

@@ -2,6 +2,7 @@ package coop.sahkar.verifier;
 
 import static coop.sahkar.verifier.LogEntry.require;
 
+import coop.sahkar.governance.Account;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.verifier.Findings.Count;
 import java.util.HashMap;
@@ -91,7 +92,10 @@ public final class LedgerReplay {
         new TreeMap<>(posted)
                 .forEach((name, micros) -> {
                     long current = live.getOrDefault(name, 0L);
-                    if (current < micros) {
+                    // A guest may have been deleted or admitted since the checkpoint; the sums
+                    // still count.
+                    boolean closed = !live.containsKey(name) && name.startsWith(Account.ID_PREFIX);
+                    if (current < micros && !closed) {
                         findings.report(
                                 null,
                                 "%s has %s %s micro-credits in the record, but only %s in the live ledger"

@@ -69,7 +69,7 @@ public final class ElectorateRules {
             if (state.governance().member(account.id()).voting()) {
                 continue;
             }
-            state = promote(state, account, actor.atMillis());
+            state = promote(state, account);
             if (!candidates(state).contains(account.id())) {
                 return RuleResult.refuse(
                         before,
@@ -85,10 +85,10 @@ public final class ElectorateRules {
     }
 
     /** Makes a guest's own keys those of a member. */
-    static PoolState promote(PoolState before, Account account, long atMillis) {
+    static PoolState promote(PoolState before, Account account) {
         PoolState state = changeRole(before, account, Role.GUEST, Role.MEMBER, ApiKey::isOwn);
         return account.role() == Role.GUEST && state.cluster().managesGuests()
-                ? GuestRules.admit(state, account.id(), atMillis)
+                ? GuestRules.admit(state, account.id())
                 : state;
     }
 

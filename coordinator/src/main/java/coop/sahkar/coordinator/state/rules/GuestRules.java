@@ -123,7 +123,7 @@ public final class GuestRules {
     }
 
     /** Completes a guest's admission. A member's name is public, and the pool forgets the rest. */
-    static PoolState admit(PoolState state, String accountId, long atMillis) {
+    static PoolState admit(PoolState state, String accountId) {
         Account account = Objects.requireNonNull(state.accounts().accounts().get(accountId));
         Account member =
                 account.withGuest(GuestDetails.invitedBy(account.guest().invitationId()))
@@ -131,10 +131,17 @@ public final class GuestRules {
                                 account.tier().equals(AccessPolicy.GUEST)
                                         ? AccessPolicy.MEMBER
                                         : account.tier());
-        return closeLedgerAccounts(
-                StateChange.withAccounts(state, state.accounts().with(member)),
-                List.of(),
-                atMillis);
+        return StateChange.withAccounts(state, state.accounts().with(member));
+    }
+
+    /**
+     * Moves admitted guests' credits to their names. It is a command's last step, since verifiers
+     * take a posting for the end of a vote's effects.
+     */
+    static PoolState afterAdmissions(PoolState state, long atMillis) {
+        return state.cluster().managesGuests()
+                ? closeLedgerAccounts(state, List.of(), atMillis)
+                : state;
     }
 
     /**

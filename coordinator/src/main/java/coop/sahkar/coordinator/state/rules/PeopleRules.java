@@ -32,7 +32,7 @@ final class PeopleRules {
                 switch (command.action()) {
                     case SUSPEND -> suspend(state, accounts, command.reason());
                     case REINSTATE -> RuleResult.accept(reinstate(state, accounts));
-                    case ADMIT -> admit(state, accounts, command.atMillis());
+                    case ADMIT -> admit(state, accounts);
                     case DELETE -> delete(state, accounts, command.atMillis());
                 };
         return command.blockUntilMillis() == 0
@@ -79,7 +79,7 @@ final class PeopleRules {
     }
 
     /** The vote follows the keys; see {@link ElectorateRules#followKeys}. */
-    private static RuleResult admit(PoolState before, List<Account> accounts, long atMillis) {
+    private static RuleResult admit(PoolState before, List<Account> accounts) {
         if (before.membersGovern()) {
             return RuleResult.refuse(
                     before,
@@ -102,7 +102,7 @@ final class PeopleRules {
                         Reason.INVALID,
                         "%s is not a guest with an API key of their own".formatted(account.name()));
             }
-            state = ElectorateRules.promote(state, account, atMillis);
+            state = ElectorateRules.promote(state, account);
         }
         return RuleResult.accept(state);
     }

@@ -160,6 +160,10 @@ public final class Transition {
                             ElectorateRules.followKeys(next, act.actor().atMillis());
                     default -> next;
                 };
+        if (act.command() instanceof CloseProposal
+                || act.command() instanceof Command.ManageAccounts) {
+            next = GuestRules.afterAdmissions(next, act.actor().atMillis());
+        }
         return RecordRules.isOverfull(next)
                 ? RuleResult.refuse(
                         state,
