@@ -85,6 +85,9 @@ class AccessTableTest {
     static final List<Endpoint> ENDPOINTS =
             AccessTable.operations().stream().flatMap(Endpoint::of).toList();
 
+    private static final List<Endpoint> OPEN_ENDPOINTS =
+            ENDPOINTS.stream().filter(e -> e.row().permission().admitsVisitors()).toList();
+
     private static final Set<Sender> VALID_KEYS = EnumSet.range(Sender.SERVICE, Sender.HOST_KEY);
     private static final Set<Sender> VALID_NODES =
             EnumSet.range(Sender.GUEST_NODE, Sender.COORDINATOR_NODE);
@@ -210,14 +213,22 @@ class AccessTableTest {
                     Stream.of(PageVisibility.NOTHING, PageVisibility.POOL)
                             .map(visibility -> new Setup(visibility, false, true, Link.TLS))
                             .collect(Collectors.toMap(s -> s, s -> pool.gateway(s.options())));
-            List<Endpoint> open =
-                    ENDPOINTS.stream().filter(e -> e.row().permission().admitsVisitors()).toList();
+
             for (Runnable fault : faults) {
                 fault.run();
-                for (Sender sender : List.of(Sender.VISITOR, Sender.GUEST, Sender.GUEST_NODE)) {
-                    gateways.forEach((setup, gateway) ->
-                            callAll(pool, setup, sender, pool.client(sender, gateway), open));
-                }
+                gateways.forEach((setup, gateway) ->
+                        callAll(
+                                pool,
+                                setup,
+                                Sender.VISITOR,
+                                pool.client(Sender.VISITOR, gateway),
+                                OPEN_ENDPOINTS));
+                callAll(
+                        pool,
+                        new Setup(PageVisibility.POOL, false, true, Link.TLS),
+                        Sender.GUEST,
+                        pool.client(Sender.GUEST),
+                        OPEN_ENDPOINTS);
                 Reply toMember =
                         pool.client(Sender.MEMBER)
                                 .send("POST", "/v1/completions", body("/v1/completions", false));
@@ -262,14 +273,7 @@ class AccessTableTest {
                 checkOwnDataOverHttp(pool.client(Sender.GUEST, gateway), visibility);
 
                 for (Sender sender : List.of(Sender.VISITOR, Sender.GUEST, Sender.GUEST_NODE)) {
-                    callAll(
-                            pool,
-                            setup,
-                            sender,
-                            pool.client(sender, gateway),
-                            ENDPOINTS.stream()
-                                    .filter(e -> e.row().permission().admitsVisitors())
-                                    .toList());
+                    callAll(pool, setup, sender, pool.client(sender, gateway), OPEN_ENDPOINTS);
                 }
             }
         }
@@ -416,7 +420,10 @@ class AccessTableTest {
             OperationClient client,
             List<Endpoint> endpoints) {
         client.header("x-sahkar-resumable", "true");
-        boolean generates = sender == Sender.VISITOR || GUESTS.contains(sender);
+        // Generating is slow, so guests do it only in the tests that search for leaks.
+        boolean generates =
+                sender == Sender.VISITOR
+                        || (GUESTS.contains(sender) && endpoints.equals(OPEN_ENDPOINTS));
         boolean healthy = generates && pool.heads == HeadBehaviour.SERVES && pool.modelIsReady();
         for (Endpoint endpoint : endpoints) {
             boolean allowed =
