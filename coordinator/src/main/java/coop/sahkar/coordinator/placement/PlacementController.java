@@ -181,14 +181,11 @@ public final class PlacementController {
     }
 
     /**
-     * Returns the planner's input for the last snapshot; null before the first. It has guests only
-     * while no member's worker is online.
+     * Returns the planner's input for the last snapshot; null before the first. It includes the
+     * guests, since a model that members cannot hold uses everyone.
      */
     public @Nullable PlanInput lastInput() {
-        PlanInput own = planner.latestInput();
-        return guests != null && own != null && own.workers().isEmpty()
-                ? guests.overflow().latestInput()
-                : own;
+        return (guests == null ? planner : guests.overflow()).latestInput();
     }
 
     /** Returns the number of targets computed so far. */
