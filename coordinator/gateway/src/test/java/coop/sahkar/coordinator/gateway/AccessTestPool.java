@@ -347,13 +347,15 @@ final class AccessTestPool implements AutoCloseable {
     /** Runs a call with the key of a new guest, which the call may delete. */
     <T> T asNewGuest(OperationClient client, Supplier<T> call) {
         OperationClient visitor =
-                newClient(Sender.VISITOR).header("x-forwarded-for", "198.51.100." + ++newGuests);
+                client(Sender.VISITOR, nodes.getLast().gateway())
+                        .header("x-forwarded-for", "198.51.100." + ++newGuests);
         client.header(
                 "authorization",
                 "Bearer "
                         + visitor.ok("POST", "/v1/signup", Map.of("name", "mayfly"))
                                 .get("key")
                                 .stringValue());
+        awaitReplication();
         try {
             return call.get();
         } finally {
