@@ -133,7 +133,7 @@ class DailyUsageWriterTest {
                         log.state()
                                 .accounts()
                                 .access()
-                                .withGuests(GuestPolicy.NONE.withTokensPerDay(150))));
+                                .withGuests(GuestPolicy.NONE.withTokensPerDay(160))));
         for (String guest : List.of("g1", "g2", "g3")) {
             log.propose(
                     new PutAccount(new Account(guest, guest, Role.GUEST, AccessPolicy.MEMBER, 1)));
@@ -146,15 +146,15 @@ class DailyUsageWriterTest {
 
         for (LocalAccountLimiter limiter : List.of(first, newLimiter())) {
             for (String caller : List.of("g3", "192.0.2.9")) {
-                assertThat(limiter.decide(request(caller, 20)))
+                assertThat(limiter.decide(request(caller, 30)))
                         .isInstanceOfSatisfying(
                                 LimitDecision.Refused.class,
                                 refused ->
                                         assertThat(refused.limit())
                                                 .isEqualTo(Limit.GUEST_TOKENS_PER_DAY));
             }
-            assertThat(limiter.decide(request("g3", 10))).isInstanceOf(LimitDecision.Granted.class);
-            assertThat(limiter.decide(request("acct-1", 20)))
+            assertThat(limiter.decide(request("g3", 20))).isInstanceOf(LimitDecision.Granted.class);
+            assertThat(limiter.decide(request("acct-1", 30)))
                     .isInstanceOf(LimitDecision.Granted.class);
         }
         millis += DAY;

@@ -49,7 +49,8 @@ class OwnershipRulesTest {
                             new WorkerRecord("w" + worker, "h:1", "", "", 1, 1, 1, 1, "bela", "")));
         }
         issue(3, GUEST);
-        assertThat(log.state().accountOf("w1")).isEqualTo("asha");
+        assertThat(log.state().verifiedOwner("w1")).contains("asha");
+assertThat(log.state().accountOf("w1")).isEqualTo(GUEST);
         assertThat(log.state().accountOf("w2")).isEqualTo("bela");
         assertThat(log.state().verifiedOwner("w2")).isEmpty();
         assertThat(PoolBackup.read(PoolBackup.write(log.state(), 1))).isEqualTo(log.state());
