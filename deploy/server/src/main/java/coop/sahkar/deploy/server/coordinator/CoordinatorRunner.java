@@ -142,7 +142,7 @@ public final class CoordinatorRunner {
             defaultValue = "anonymized",
             converter = VisibilityConverter.class,
             description = {
-                "What visitors without an API key see of the pool, in a browser, at /v1/pool and over gRPC: none, anonymized (models, and workers under pseudonyms) or names (workers by name). 'nothing' and 'pool' are aliases of the first two. Default: ${DEFAULT-VALUE}."
+                "What guests, and visitors without an API key, see of the pool, in a browser, at /v1/pool and over gRPC: none, anonymized (models, and workers under pseudonyms) or names (workers by name). 'nothing' and 'pool' are aliases of the first two. Default: ${DEFAULT-VALUE}."
             })
     private PageVisibility visitors = PageVisibility.POOL;
 
