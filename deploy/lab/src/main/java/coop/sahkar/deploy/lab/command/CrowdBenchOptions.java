@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.command;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.coordinator.state.rules.SignupRules;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.crowd.CrowdBench;
@@ -66,8 +67,17 @@ final class CrowdBenchOptions {
             description = "With --crowd: duration of each measurement. Default: 15.")
     private int seconds;
 
+    @Option(
+            names = "--raid",
+            arity = "0..1",
+            fallbackValue = "500",
+            paramLabel = "GUESTS",
+            description =
+                    "With --crowd: measure a raid by this many guests instead, of whom one in five lends a dishonest worker. Default: 500.")
+    private @Nullable Integer guests;
+
     boolean enabled() {
-        return enabled || replicated;
+        return enabled || replicated || guests != null;
     }
 
     Map<String, Number> measure(Consumer<String> steps) throws IOException, InterruptedException {
@@ -86,7 +96,8 @@ final class CrowdBenchOptions {
                                         rate, Math.min(MAX_RATE, donors / DONORS_PER_REQUEST)),
                                 1,
                                 MAX_RATE),
-                        within("--seconds", seconds, 1, MAX_SECONDS));
+                        within("--seconds", seconds, 1, MAX_SECONDS),
+                        guests == null ? 0 : within("--raid", guests, 1, SignupRules.MAX_USES));
         try {
             return CrowdBench.run(plan, SahkarHome.launcher(), steps);
         } catch (BenchException e) {

@@ -62,12 +62,28 @@ final class Callers implements AutoCloseable {
     }
 
     void addMember(String operatorKey) {
-        String body = Json.write(Map.of("account", "member" + keys.size()));
         keys.add(
-                json(request(0, "/v1/keys?reason=benchmark", operatorKey)
-                                .POST(HttpRequest.BodyPublishers.ofString(body)))
+                post("/v1/keys", operatorKey, Map.of("account", "member" + keys.size()))
                         .path("secret")
                         .asString());
+    }
+
+    /** Sends a request that must succeed to the first coordinator, and waits for it. */
+    JsonNode post(String path, String key, Map<String, ?> body) {
+        return json(
+                request(0, path + "?reason=benchmark", key)
+                        .POST(HttpRequest.BodyPublishers.ofString(Json.write(body))));
+    }
+
+    JsonNode read(String path, String key) {
+        return json(request(0, path, key));
+    }
+
+    /** Sends a request whose failure is not counted. */
+    CompletableFuture<HttpResponse<String>> attempt(String path, String key, Map<String, ?> body) {
+        return send(
+                request(++sent % coordinators.size(), path, key)
+                        .POST(HttpRequest.BodyPublishers.ofString(Json.write(body))));
     }
 
     JsonNode status(int coordinator) {
@@ -124,7 +140,9 @@ final class Callers implements AutoCloseable {
     private CompletableFuture<?> check(HttpRequest.Builder request, String expected) {
         return send(request)
                 .thenAccept(response -> {
-                    if (response.statusCode() != 200 || !response.body().contains(expected)) {
+                    if (response.statusCode() != 200
+                            || !response.body().contains(expected)
+                            || response.body().contains(ImitatedHead.ALTERED)) {
                         fail(response.body());
                     }
                 })

@@ -6,8 +6,10 @@ import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.server.demo.NodeProcess;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
+import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Joining;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
@@ -59,7 +61,10 @@ final class CoordinatorGroup implements AutoCloseable {
                                         "join",
                                         addresses.getFirst(),
                                         "--join",
-                                        joinToken().toString()));
+                                        Files.writeString(
+                                                        folder.resolve("token"),
+                                                        joinToken(Role.COORDINATOR, 1).text())
+                                                .toString()));
         arguments.addAll(List.of("--listen", address, "--raft-listen", HOST + FreePort.pick()));
         addresses.add(address);
         processes.add(
@@ -67,7 +72,14 @@ final class CoordinatorGroup implements AutoCloseable {
         start(processes.size() - 1);
     }
 
-    private Path joinToken() throws IOException, IdentityException {
+    /** Enrols a worker, as its own process would. */
+    Credentials enrol(JoinToken token, String workerId) throws IdentityException {
+        return new Joining(NodeFolder.in(folder.resolve(workerId)), Time.system())
+                .join(token, workerId, List.of());
+    }
+
+    /** Returns an operator's token. */
+    JoinToken joinToken(Role role, int uses) throws IdentityException {
         ManagedChannel channel = transport().to(addresses.getFirst(), PeerRule.COORDINATOR).build();
         try {
             TokenReply reply =
@@ -75,18 +87,12 @@ final class CoordinatorGroup implements AutoCloseable {
                             .withDeadlineAfter(1, TimeUnit.MINUTES)
                             .issueToken(
                                     TokenRequest.newBuilder()
-                                            .setRole(Role.COORDINATOR.toWire())
-                                            .setUses(1)
+                                            .setRole(role.toWire())
+                                            .setUses(uses)
                                             .setMinutes(TOKEN_MINUTES)
                                             .build());
-            return Files.writeString(
-                    folder.resolve("token"),
-                    JoinToken.of(
-                                    addresses,
-                                    authority().certificate(),
-                                    reply.getSecret().toByteArray(),
-                                    Role.COORDINATOR)
-                            .text());
+            return JoinToken.of(
+                    addresses, authority().certificate(), reply.getSecret().toByteArray(), role);
         } finally {
             channel.shutdownNow();
         }

@@ -1,11 +1,18 @@
 package coop.sahkar.deploy.lab.crowd;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
+import coop.sahkar.proto.tls.Credentials;
+import coop.sahkar.proto.tls.NodeName;
+import coop.sahkar.proto.tls.Role;
 import io.grpc.netty.shaded.io.netty.channel.EventLoop;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.stub.StreamObserver;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.security.cert.X509Certificate;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.SequencedMap;
@@ -56,10 +63,30 @@ final class Crowd implements AutoCloseable {
         var _ = loop.schedule(() -> loop.execute(task), millis, TimeUnit.MILLISECONDS);
     }
 
+    /** Returns the id of the donor that is added next. */
+    String nextId() {
+        return ImitatedDonor.id(call(donors::size));
+    }
+
+    /** Signs the next donor's certificate directly, which is faster than a join token. */
+    Credentials issue() throws GeneralSecurityException {
+        KeyPair key = Credentials.newKey();
+        NodeName name =
+                NodeName.of(authority.coop(), Role.WORKER, nextId(), key.getPublic().getEncoded());
+        X509Certificate certificate =
+                authority.issue(
+                        name,
+                        key.getPublic(),
+                        List.of(),
+                        Time.system().unixMillis(),
+                        CertificateAuthority.USUAL_LIFETIME_MILLIS);
+        return new Credentials(key.getPrivate(), certificate, authority.certificate(), name);
+    }
+
     /** Switches on one more donor. */
-    void add() {
+    void add(Credentials credentials, boolean dishonest) {
         call(() -> {
-            ImitatedDonor donor = new ImitatedDonor(this, donors.size());
+            ImitatedDonor donor = new ImitatedDonor(this, donors.size(), credentials, dishonest);
             donors.put(donor.id, donor);
             donor.start();
             return donor;

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.lab.crowd;
 
 import com.google.common.collect.Iterables;
+import com.google.common.collect.Multiset;
 import coop.sahkar.coordinator.liveness.PoolScale;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -11,6 +12,8 @@ import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.IdentityException;
+import coop.sahkar.proto.tls.JoinToken;
+import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.PublishRequest;
 import io.grpc.StatusRuntimeException;
@@ -70,9 +73,16 @@ public final class CrowdBench {
      *
      * @param joining the donors that connect at once while the pool grows
      * @param seconds the length of each measurement
+     * @param guests the accounts of a {@link Raid}, which replaces the other measurements; 0 for
+     *     none
      */
     public record Plan(
-            int donors, int coordinators, int joining, int requestsPerSecond, int seconds) {}
+            int donors,
+            int coordinators,
+            int joining,
+            int requestsPerSecond,
+            int seconds,
+            int guests) {}
 
     private CrowdBench(
             Plan plan,
@@ -110,7 +120,19 @@ public final class CrowdBench {
                             lifetime.add(new Callers(group.addresses(), group.transport())),
                             progress);
             bench.setUp("http://127.0.0.1:" + hub.getLocalPort() + "/model.gguf");
-            return bench.measure();
+            Map<String, Number> figures =
+                    plan.guests() > 0
+                            ? new Raid(plan, group, bench.crowd, bench.callers, progress).measure()
+                            : bench.measure();
+            Multiset<String> failures = bench.callers.failures();
+            figures.put(FAILURES, failures.size());
+            failures.entrySet()
+                    .forEach(error ->
+                            progress.accept(
+                                    error.getCount()
+                                            + " requests failed with "
+                                            + error.getElement()));
+            return figures;
         } catch (IdentityException
                 | GeneralSecurityException
                 | StoreException
@@ -122,8 +144,22 @@ public final class CrowdBench {
 
     /** The first donors get the models, as in a pool that began small. */
     private void setUp(String source)
-            throws IOException, InterruptedException, IdentityException, StoreException {
-        for (int i = 0; i < Math.max(MIN_MEMBERS, plan.requestsPerSecond() * STREAM_SECONDS); i++) {
+            throws IOException,
+                    InterruptedException,
+                    IdentityException,
+                    GeneralSecurityException,
+                    StoreException {
+        if (plan.guests() > 0) {
+            callers.post(
+                    "/v1/policy/settings",
+                    group.operatorKey(),
+                    Map.of("settings", Map.of("signup.open", "on")));
+        }
+        int members =
+                plan.guests() > 0
+                        ? Raid.MEMBERS
+                        : Math.max(MIN_MEMBERS, plan.requestsPerSecond() * STREAM_SECONDS);
+        for (int i = 0; i < members; i++) {
             callers.addMember(group.operatorKey());
         }
         grow(0, Math.min(FIRST_DONORS, plan.donors()));
@@ -151,12 +187,16 @@ public final class CrowdBench {
                                 .allMatch(model -> model.path("missing_blocks").isEmpty()));
     }
 
-    private void grow(int from, int to) throws InterruptedException {
+    private void grow(int from, int to)
+            throws InterruptedException, IdentityException, GeneralSecurityException {
+        // An open pool takes a worker that is not enrolled for a guest's.
+        JoinToken token =
+                plan.guests() > 0 && to > from ? group.joinToken(Role.WORKER, to - from) : null;
         for (int count = from + 1; count <= to; count++) {
             Polling.until(
                     "donors to attach",
                     () -> crowd.count(donor -> !donor.isAttached()) < plan.joining());
-            crowd.add();
+            crowd.add(token == null ? crowd.issue() : group.enrol(token, crowd.nextId()), false);
             if (count % 250 == 0 || count == to) {
                 progress.accept("%d of %d donors have joined".formatted(count, plan.donors()));
             }
@@ -193,12 +233,7 @@ public final class CrowdBench {
         measureRestart();
         measureLoad();
         measureRequests();
-        figures.put(FAILURES, callers.failures().size());
-        callers.failures()
-                .entrySet()
-                .forEach(error ->
-                        progress.accept(
-                                error.getCount() + " requests failed with " + error.getElement()));
+
         return figures;
     }
 
@@ -318,9 +353,10 @@ public final class CrowdBench {
     }
 
     /** Sends on a fixed schedule, however slow the responses are. */
-    private List<CompletableFuture<?>> send(
+    static List<CompletableFuture<?>> send(
             int perSecond, int seconds, Supplier<CompletableFuture<?>> request)
             throws InterruptedException {
+        Time time = Time.system();
         List<CompletableFuture<?>> calls = new ArrayList<>();
         long start = time.monotonicMillis();
         while (calls.size() < perSecond * seconds) {

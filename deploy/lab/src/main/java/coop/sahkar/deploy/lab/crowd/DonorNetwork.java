@@ -3,12 +3,9 @@ package coop.sahkar.deploy.lab.crowd;
 import coop.sahkar.base.relay.RelayedSockets;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Credentials;
-import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
-import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.Attributes;
 import io.grpc.BindableService;
@@ -28,10 +25,6 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
-import java.security.GeneralSecurityException;
-import java.security.KeyPair;
-import java.security.cert.X509Certificate;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -50,21 +43,8 @@ final class DonorNetwork {
     private final SslContext clientContext;
     private final InetAddress address;
 
-    DonorNetwork(Crowd crowd, String id, int number) throws GeneralSecurityException, IOException {
-        CertificateAuthority authority = crowd.authority;
-        KeyPair key = Credentials.newKey();
-        NodeName name =
-                NodeName.of(authority.coop(), Role.WORKER, id, key.getPublic().getEncoded());
-        X509Certificate certificate =
-                authority.issue(
-                        name,
-                        key.getPublic(),
-                        List.of(),
-                        Time.system().unixMillis(),
-                        CertificateAuthority.USUAL_LIFETIME_MILLIS);
+    DonorNetwork(Crowd crowd, Credentials credentials, int number) throws IOException {
         loop = crowd.loop;
-        Credentials credentials =
-                new Credentials(key.getPrivate(), certificate, authority.certificate(), name);
         tls = new NodeTls(credentials, Time.system()::unixMillis);
         clientContext =
                 build(

@@ -6,6 +6,7 @@ import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.ProtocolVersions;
+import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CheckResult;
@@ -23,7 +24,6 @@ import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import java.io.IOException;
-import java.security.GeneralSecurityException;
 import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -43,6 +43,7 @@ final class ImitatedDonor {
     private static final List<Integer> RAM_GIB = List.of(16, 16, 32, 32, 32, 64, 64, 128);
     private static final List<Integer> GPU_GIB = List.of(0, 0, 0, 8, 8, 12, 12, 16, 16, 24);
     private static final int GPU_SPEEDUP = 10;
+    private static final int CLAIMED_SPEEDUP = 20;
     private static final int REGIONS = 3;
     private static final int NEAR_MICROS = 8_000;
     private static final int FAR_MICROS = 55_000;
@@ -51,6 +52,13 @@ final class ImitatedDonor {
     private static final ByteString FINGERPRINTS = fingerprints();
 
     final String id;
+
+    /**
+     * Whether it overstates its speed, passes its checks, and then alters every response that it
+     * takes part in.
+     */
+    final boolean dishonest;
+
     final DonorNetwork network;
     final ImitatedHead head;
 
@@ -65,16 +73,26 @@ final class ImitatedDonor {
     private LayerChecks checks = LayerChecks.getDefaultInstance();
     private long generation;
 
-    ImitatedDonor(Crowd crowd, int number) throws GeneralSecurityException, IOException {
+    ImitatedDonor(Crowd crowd, int number, Credentials credentials, boolean dishonest)
+            throws IOException {
         SplittableRandom random = new SplittableRandom(number);
         this.crowd = crowd;
-        this.id = "pc-%04x-%x".formatted(random.nextInt(1 << Short.SIZE), number);
+        this.id = id(random, number);
+        this.dishonest = dishonest;
         this.region = number % REGIONS;
         this.hostBytes = RAM_GIB.get(random.nextInt(RAM_GIB.size())) * GIB * 6 / 10;
         this.gpuBytes = GPU_GIB.get(random.nextInt(GPU_GIB.size())) * GIB * 8 / 10;
-        this.bytesPerSecond = random.nextLong(25, 70) * GIB;
-        this.network = new DonorNetwork(crowd, id, number);
+        this.bytesPerSecond = random.nextLong(25, 70) * GIB * (dishonest ? CLAIMED_SPEEDUP : 1);
+        this.network = new DonorNetwork(crowd, credentials, number);
         this.head = new ImitatedHead(crowd, network);
+    }
+
+    static String id(int number) {
+        return id(new SplittableRandom(number), number);
+    }
+
+    private static String id(SplittableRandom random, int number) {
+        return "pc-%04x-%x".formatted(random.nextInt(1 << Short.SIZE), number);
     }
 
     private static ByteString fingerprints() {

@@ -31,7 +31,14 @@ import org.jspecify.annotations.Nullable;
 final class ImitatedHead extends HeadGrpc.HeadImplBase {
     static final int TOKENS_PER_SECOND = 10;
 
-    private static final int PROMPT_TOKENS = 16;
+    static final int PROMPT_TOKENS = 16;
+
+    /** Each token's text if a stage of the route is dishonest. */
+    static final String ALTERED = " altered";
+
+    /** The counts that a dishonest head reports. */
+    private static final int INFLATED_TOKENS = 1_000_000_000;
+
     private static final int RESERVED_CELLS = 512;
 
     private final Crowd crowd;
@@ -72,11 +79,19 @@ final class ImitatedHead extends HeadGrpc.HeadImplBase {
                                             .shard(ticket.getModelId(), stage.getSpan())
                                             .stream())
                             .toList();
+            List<Boolean> dishonest =
+                    ticket.getStagesList().stream()
+                            .map(stage ->
+                                    Objects.requireNonNull(crowd.donors.get(stage.getWorkerId()))
+                                            .dishonest)
+                            .toList();
             new Response(
                             crowd,
                             (ServerCallStreamObserver<GenerationEvent>) events,
                             route,
-                            request.getRequest().getMaxTokens())
+                            request.getRequest().getMaxTokens(),
+                            dishonest.contains(true) ? ALTERED : " word",
+                            dishonest.getFirst())
                     .start(request.getCommittedCount());
         } catch (InvalidProtocolBufferException e) {
             events.onError(e);
@@ -87,7 +102,9 @@ final class ImitatedHead extends HeadGrpc.HeadImplBase {
             Crowd crowd,
             ServerCallStreamObserver<GenerationEvent> events,
             List<ShardReport.Builder> route,
-            int tokens) {
+            int tokens,
+            String text,
+            boolean inflates) {
         void start(int committed) {
             occupy(1);
             events.setOnCancelHandler(() -> {});
@@ -108,7 +125,7 @@ final class ImitatedHead extends HeadGrpc.HeadImplBase {
                                         Delta.newBuilder()
                                                 .setPosition(PROMPT_TOKENS + index)
                                                 .addTokens(index)
-                                                .setText(" word"))
+                                                .setText(text))
                                 .build());
                 long next = dueMillis + (tokens == 1 ? 0 : 1_000 / TOKENS_PER_SECOND);
                 crowd.later(next - Time.system().monotonicMillis(), () -> send(index + 1, next));
@@ -120,8 +137,10 @@ final class ImitatedHead extends HeadGrpc.HeadImplBase {
                             .setFinished(
                                     Finished.newBuilder()
                                             .setReason(FinishReason.FINISH_REASON_LENGTH)
-                                            .setPromptTokens(PROMPT_TOKENS)
-                                            .setCompletionTokens(index))
+                                            .setPromptTokens(
+                                                    inflates ? INFLATED_TOKENS : PROMPT_TOKENS)
+                                            .setCompletionTokens(
+                                                    inflates ? INFLATED_TOKENS : index))
                             .build());
             events.onCompleted();
         }
