@@ -79,7 +79,7 @@ class OpenPoolPagesIT {
                     .join(token, id, List.of(Pool.LOOPBACK));
             start(options.withJoinAddress(coordinators.getFirst().address()));
         }
-        assertThat(run("coordinator", "status")).containsPattern("c[12] +leads");
+        assertThat(((ReplicatedLog) founder.pool()).leaderId()).isIn("c1", "c2");
         origin = "https://" + coordinators.getLast().address();
         run("policy", "set", "tiers.slow.requests_per_minute=1", "pool.audit_interval_millis=2000");
         operator = visitor(DESKTOP_WIDTH, DESKTOP_HEIGHT);
@@ -215,7 +215,7 @@ class OpenPoolPagesIT {
         page.getByLabel("Find a person").clear();
         person("uma").waitFor();
         click(person("hog"), "Suspend");
-        page.getByLabel("Reason that the person reads").fill("Scripted <i>spam</i>");
+        page.getByLabel("Reason, for the public record").fill("Scripted <i>spam</i>");
         page.getByLabel("Block their sign-up network").selectOption("86400");
         review(operator, "suspend");
         confirm(page);
@@ -313,7 +313,7 @@ class OpenPoolPagesIT {
         InBrowser.selectTab(page, "Moderation");
         click(page.locator("#content"), "Start a lockdown");
         page.getByLabel("Suspend guests who joined").selectOption("3600");
-        page.getByLabel("Reason, for the public record").fill("A raid");
+        page.locator("[aria-labelledby=lockdown]").getByLabel("Reason").fill("A raid");
         confirm(page);
         page.getByText("The lockdown is on.").waitFor();
         review(operator, "lockdown");

@@ -6,7 +6,7 @@ import { formatNumber, formatTime, t } from "./i18n.js";
 import { h } from "./lib.js";
 import { REPORT_CATEGORIES } from "./message.js";
 import { durationField, PeopleAction } from "./people.js";
-import { ConfirmButton, MAX_REASON_CHARS, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, ReasonInput, useAction, useFetch } from "./requests.js";
 
 /** @typedef {{ id: string, network: string | null, reason: string, expires_at: number }} Block */
 /** @typedef {{ donor: string, guest: boolean, reports: number, reporters: number, categories: Record<string, number>, last_at: number }} DonorReports */
@@ -209,12 +209,7 @@ function Blocks() {
         }),
       ),
       durationField("seconds", t("blockDuration")),
-      h(
-        "label",
-        {},
-        t("blockReason"),
-        h("input", { name: "reason", required: true, maxLength: MAX_REASON_CHARS }),
-      ),
+      h(ReasonInput, { required: true }),
       h("button", { class: "primary", disabled: action.busy }, t("block")),
     ),
     list.error,

@@ -4,6 +4,7 @@ import { sendJson, withReason } from "./api.js";
 import { section, Table } from "./controls.js";
 import {
   bidiIsolate,
+  formatDate,
   formatDuration,
   formatMachineCount,
   formatNumber,
@@ -13,7 +14,7 @@ import {
 import { h, useState } from "./lib.js";
 import { Pagination } from "./machines.js";
 import { tierName } from "./policy.js";
-import { ConfirmButton, MAX_REASON_CHARS, useAction, useFetch } from "./requests.js";
+import { ConfirmButton, useAction, useFetch } from "./requests.js";
 
 /**
  * @typedef {object} Person
@@ -22,7 +23,7 @@ import { ConfirmButton, MAX_REASON_CHARS, useAction, useFetch } from "./requests
  * @property {"operator" | "member" | "guest" | "service"} role
  * @property {string} tier
  * @property {number} created_at
- * @property {number | null} active_at
+ * @property {number | null} active_at the start of a day, in UTC
  * @property {string | null} invitation
  * @property {string | null} suspension the reason
  * @property {boolean} votes
@@ -70,13 +71,13 @@ export function PeopleAction({ verb, selection, guests, membersDecide, fields, o
   const action = useAction();
   const label = t(`people_${verb}`);
   const who = "names" in selection ? selection.names.join(", ") : selection.invitation;
-  /** @param {string} publicReason @param {Record<string, string>} values */
-  const onConfirm = (publicReason, { tier, message, block }) =>
+  /** @param {string} reason @param {Record<string, string>} values */
+  const onConfirm = (reason, { tier, block }) =>
     action.run(async () => {
-      await sendJson("POST", withReason(`v1/people/${verb}`, publicReason), {
+      await sendJson("POST", withReason(`v1/people/${verb}`, reason), {
         ...selection,
         tier,
-        reason: message?.trim(),
+        
         block_seconds: Number(block) || undefined,
       });
       onDone();
@@ -85,18 +86,12 @@ export function PeopleAction({ verb, selection, guests, membersDecide, fields, o
     h(ConfirmButton, {
       label,
       name: `${label}: ${bidiIsolate(who)}`,
-      warning: verb === "delete" || verb === "admit" ? t(`people_${verb}_warning`) : undefined,
+      warning: verb === "tier" || verb === "reinstate" ? undefined : t(`people_${verb}_warning`),
       disabled: action.busy,
-      reason: membersDecide ? "required" : "optional",
+      reason: membersDecide || verb === "suspend" ? "required" : "optional",
       fields: [
         fields,
-        verb === "suspend" &&
-          h(
-            "label",
-            {},
-            t("suspensionReason"),
-            h("input", { name: "message", required: true, maxLength: MAX_REASON_CHARS }),
-          ),
+        
         guests &&
           (verb === "suspend" || verb === "delete") &&
           durationField("block", t("blockSignupNetwork"), t("blockNone")),
@@ -174,7 +169,11 @@ function personCells(person, onInvitation) {
     [
       formatNumber(person.tokens_today),
       person.active_at
-        ? h("small", {}, t("lastActive", { when: formatTime(person.active_at) }))
+        ? h(
+            "small",
+            {},
+            t("lastActive", { when: formatDate(new Date(person.active_at * 1000).toISOString()) }),
+          )
         : null,
       person.machines > 0 && h("small", {}, formatMachineCount(person.machines)),
       person.reports > 0 && h("small", {}, t("reportCount", { count: person.reports })),

@@ -14,6 +14,7 @@ const POLL_MILLIS = 30_000;
 /** The actions that OverturnRules.java can undo. */
 const REVERSIBLE_ACTIONS = [
   "appoint",
+  "block_address",
   "cancel_withdrawal",
   "change_tier",
   "context_length",
@@ -23,6 +24,7 @@ const REVERSIBLE_ACTIONS = [
   "exclude_worker",
   "issue_key",
   "lockdown",
+  "notice",
   "pinned",
   "policy",
   "publish",
