@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.gguf.ProgressListener;
@@ -32,7 +33,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
+import java.util.Map; import java.util.Optional; import coop.sahkar.coordinator.gateway.Gateway; import coop.sahkar.coordinator.gateway.core.GatewayOptions; import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -424,11 +425,14 @@ class OpenPoolPagesIT {
     }
 
     private Coordinator start(CoordinatorOptions options) {
-        EmbeddedCoordinator started =
-                EmbeddedCoordinator.start(options, Pool.LOOPBACK, 0, TestDefaults.TIME);
-        coordinators.add(started);
-        resources.add(started::close);
-        return started.coordinator();
+        Coordinator coordinator = closeLater(Coordinator.start(options, TestDefaults.TIME));
+// Without downloads, the pages have no install command. The test downloads nothing.
+DownloadSource downloads = new DownloadSource(Distribution.folder(), scratch, scratch.resolve("downloads"), "1", Optional.empty());
+Gateway gateway = closeLater(Gateway.start(coordinator, GatewayOptions.defaults().withAddress(Pool.LOOPBACK, 0).withDownloads(downloads)));
+String address = Pool.LOOPBACK + ":" + gateway.port();
+coordinator.announce(address);
+coordinators.add(new EmbeddedCoordinator(coordinator, gateway, address));
+return coordinator;
     }
 
     private Visitor visitor(int width, int height) {

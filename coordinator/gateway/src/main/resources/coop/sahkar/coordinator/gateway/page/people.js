@@ -77,7 +77,7 @@ export function PeopleAction({ verb, selection, guests, membersDecide, fields, o
       await sendJson("POST", withReason(`v1/people/${verb}`, reason), {
         ...selection,
         tier,
-        
+
         block_seconds: Number(block) || undefined,
       });
       onDone();
@@ -91,7 +91,7 @@ export function PeopleAction({ verb, selection, guests, membersDecide, fields, o
       reason: membersDecide || verb === "suspend" ? "required" : "optional",
       fields: [
         fields,
-        
+
         guests &&
           (verb === "suspend" || verb === "delete") &&
           durationField("block", t("blockSignupNetwork"), t("blockNone")),

@@ -1470,7 +1470,10 @@ export const TEXTS = {
     "A member votes, and their machines serve other members. Their name enters the permanent record.",
     "सदस्य मत देता है, और उसकी मशीनें दूसरे सदस्यों को उत्तर देती हैं। उसका नाम स्थायी अभिलेख में दर्ज होता है।",
   ],
-  people_suspend_warning: ["Their keys and machines stop working, and they read your reason.", "उनकी कुंजियाँ और मशीनें रुक जाती हैं, और वे आपका दिया कारण पढ़ते हैं।"],
+  people_suspend_warning: [
+    "Their keys and machines stop working, and they read your reason.",
+    "उनकी कुंजियाँ और मशीनें रुक जाती हैं, और वे आपका दिया कारण पढ़ते हैं।",
+  ],
   people_delete_warning: [
     "Names, keys and machines are removed. This cannot be undone.",
     "नाम, कुंजियाँ और मशीनें हट जाती हैं। इसे पलटा नहीं जा सकता।",
@@ -1481,7 +1484,7 @@ export const TEXTS = {
   roleName_service: ["service", "सेवा"],
   tier: ["Tier", "श्रेणी"],
   suspended: ["suspended", "निलंबित"],
-  
+
   lastActive: ["active {when}", "सक्रिय: {when}"],
   reportCount: ["reports: {count}", "शिकायतें: {count}"],
   blockSignupNetwork: ["Block their sign-up network for", "जिस नेटवर्क से खाता बना, उस पर रोक"],
