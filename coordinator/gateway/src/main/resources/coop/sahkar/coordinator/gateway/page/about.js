@@ -4,6 +4,7 @@ import { getJson } from "./api.js";
 import { Figures } from "./controls.js";
 import { formatBytes, formatNumber, t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
+import { renderApiError } from "./requests.js";
 
 /**
  * The operator writes the first five fields, so they are only ever rendered as text.
@@ -150,12 +151,7 @@ export function Notices({ about, account }) {
       ),
     about?.lockdown && h("p", { class: "notice" }, t("lockdownNotice")),
     account?.suspension &&
-      h(
-        "div",
-        { class: "error suspension", role: "alert" },
-        h("p", {}, h("strong", {}, t("youAreSuspended")), " ", h("bdi", {}, account.suspension)),
-        h(Contact, { about }),
-      ),
+      h("div", { class: "suspension" }, renderApiError(account.suspension, "account_suspended")),
   );
 }
 

@@ -22,7 +22,7 @@ import { Tabs, useSection } from "./tabs.js";
  * @property {boolean} votes whether the account may vote
  * @property {boolean} lends whether the account may create install commands
  * @property {boolean} invites whether the account may create invitations
- * @property {string | null} suspension the reason
+ * @property {string | null} suspension the message, with the reason
  * @property {boolean} guests_serve whether its requests may reach guests' machines
  * @property {Record<string, number | null>} limits
  * @property {boolean} has_recovery_code for guests

@@ -128,7 +128,7 @@ function SignInForm({ about, onClose }) {
   if (renewed) {
     return h(
       "section",
-      { class: "key-prompt", "aria-label": t("recoveryCode") },
+      { class: "key-prompt", "aria-label": t("keyEnter") },
       h(
         "p",
         { tabIndex: -1, ref: focusOnMount },

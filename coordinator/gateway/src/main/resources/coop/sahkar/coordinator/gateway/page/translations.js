@@ -86,7 +86,7 @@ export const TEXTS = {
     "This pool is in lockdown: sign-up and requests without a key are paused.",
     "यह पूल लॉकडाउन में है: नए खाते और बिना कुंजी के अनुरोध रुके हुए हैं।",
   ],
-  youAreSuspended: ["Your account is suspended:", "आपका खाता निलंबित है:"],
+
   unencrypted: [
     "The connection is not encrypted, so the networks in between can read it too.",
     "वहाँ तक का रास्ता एन्क्रिप्टेड नहीं है, इसलिए बीच के नेटवर्क भी पढ़ सकते हैं।",
@@ -288,6 +288,7 @@ export const TEXTS = {
     "Sign-up is paused for now. Try again later.",
     "नए खाते अभी रुके हुए हैं। बाद में फिर कोशिश करें।",
   ],
+  error_account_suspended: ["", "आपका खाता निलंबित है।"],
   error_address_blocked: [
     "The operators have blocked your network for now. Try again later, or contact them.",
     "संचालकों ने आपका नेटवर्क अभी रोक रखा है। बाद में कोशिश करें, या उनसे संपर्क करें।",
