@@ -412,7 +412,10 @@ class OpenPoolPagesIT {
         page.setViewportSize(DESKTOP_WIDTH, DESKTOP_HEIGHT);
         visitor.screenshot("open-pool/%s-desktop".formatted(name));
         page.setViewportSize(PHONE_WIDTH, PHONE_HEIGHT);
-        page.screenshot(new Page.ScreenshotOptions().setFullPage(true).setPath(Path.of("target/pages/open-pool", name + "-phone.png")));
+        page.screenshot(
+                new Page.ScreenshotOptions()
+                        .setFullPage(true)
+                        .setPath(Path.of("target/pages/open-pool", name + "-phone.png")));
         visitor.assertNoProblems();
         page.setViewportSize(size.width, size.height);
     }

@@ -14,13 +14,13 @@ import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.tls.CertificateAuthority;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -37,7 +37,7 @@ public final class GuestRules {
     private GuestRules() {}
 
     static long day(long unixMillis) {
-        return TimeUnit.MILLISECONDS.toDays(unixMillis);
+        return Duration.ofMillis(unixMillis).toDays();
     }
 
     static boolean isGeneratedId(String name) {
