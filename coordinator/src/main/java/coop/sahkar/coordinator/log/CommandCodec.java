@@ -184,15 +184,7 @@ public final class CommandCodec {
                     new CreateInvitation(InvitationAdapter.read(entry.getCreateInvitation()));
             case REVOKE_INVITATION -> new RevokeInvitation(entry.getRevokeInvitation());
             case SIGN_UP -> InvitationAdapter.read(entry.getSignUp());
-            case MANAGE_ACCOUNTS,
-                    EXPIRE_GUESTS,
-                    RECOVER_GUEST,
-                    BLOCK_ADDRESS,
-                    UNBLOCK_ADDRESS,
-                    SET_NOTICE,
-                    SET_LOCKDOWN,
-                    REPORT_RESPONSE ->
-                    ModerationAdapter.command(entry);
+
             case ADD_API_KEY -> new AddKey(AccountAdapter.read(entry.getAddApiKey()));
             case REVOKE_API_KEY -> AccountAdapter.read(entry.getRevokeApiKey());
             case NOTE_DAY_USAGE -> new RecordDayUsage(AccountAdapter.read(entry.getNoteDayUsage()));
@@ -206,6 +198,7 @@ public final class CommandCodec {
             case COMMAND_NOT_SET ->
                     throw new LogFormatException(
                             "a log entry holds no command known here: start a newer release");
+            default -> ModerationAdapter.command(entry);
         };
     }
 }

@@ -99,7 +99,7 @@ final class GuestPlanner {
 
     /** Hides the shards of guests and of overflow models, and the generations that they cause. */
     private PlanInput membersView(PlanInput own) {
-        return own.withShards((workerId, shard) ->
+        return own.filterShards((workerId, shard) ->
                 !guests.contains(workerId) && !overflowModels.contains(shard.modelId()));
     }
 
@@ -132,7 +132,7 @@ final class GuestPlanner {
             Predicate<String> usesWorker,
             Predicate<String> ownsModel) {
         Map<String, PlanModel> models = Maps.uniqueIndex(all.models(), PlanModel::id);
-        return all.withEachWorker(worker -> {
+        return all.mapWorkers(worker -> {
             if (!usesWorker.test(worker.id())) {
                 return worker;
             }

@@ -171,7 +171,7 @@ public record PlanInput(
                 : Long.MAX_VALUE;
     }
 
-    PlanInput withEachWorker(UnaryOperator<PlanWorker> change) {
+    PlanInput mapWorkers(UnaryOperator<PlanWorker> change) {
         return with(
                 workers.stream().map(change).toList(),
                 leaving.stream().map(change).toList(),
@@ -181,7 +181,7 @@ public record PlanInput(
     /** Returns the input as if only these models, by id, were published. */
     PlanInput restrictedTo(Predicate<String> modelIds) {
         List<PlanModel> some = models.stream().filter(model -> modelIds.test(model.id())).toList();
-        Placement placement = withShards((_, shard) -> modelIds.test(shard.modelId())).current;
+        Placement placement = filterShards((_, shard) -> modelIds.test(shard.modelId())).current;
         return new PlanInput(
                 workers,
                 leaving,
@@ -195,7 +195,7 @@ public record PlanInput(
     }
 
     /** Returns a copy whose placement has only these shards, by worker id, and no generation. */
-    PlanInput withShards(BiPredicate<String, AssignedShard> visible) {
+    PlanInput filterShards(BiPredicate<String, AssignedShard> visible) {
         SortedMap<String, List<AssignedShard>> kept = new TreeMap<>(current.assignments());
         kept.replaceAll(
                 (id, shards) -> shards.stream().filter(shard -> visible.test(id, shard)).toList());

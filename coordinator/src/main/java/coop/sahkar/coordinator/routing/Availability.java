@@ -72,17 +72,8 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
             return new Availability(ModelState.MODEL_STATE_READY, 100, readiness);
         }
         List<Optional<ShardStatus>> shards = assignedShards(state, model, holders, counts);
-        boolean stuck =
-                shards.stream()
-                                .flatMap(Optional::stream)
-                                .anyMatch(shard -> shard.phase() == ShardStatus.Phase.FAILED)
-                        || (!shards.isEmpty()
-                                && shards.stream()
-                                        .allMatch(shard ->
-                                                shard.filter(ShardStatus::serving).isPresent())
-                                && holders.values().stream()
-                                        .anyMatch(worker -> isUnreachable(worker, model)));
-        if (!reason.isEmpty() || stuck || plan.isFrozen()) {
+
+        if (!reason.isEmpty() || isStuck(model, shards, holders) || plan.isFrozen()) {
             return new Availability(ModelState.MODEL_STATE_UNAVAILABLE, 0, readiness);
         }
         boolean wanted = model.pinned() || model.phase().isIncomplete();
@@ -107,6 +98,20 @@ public record Availability(ModelState state, int loadPercent, Readiness readines
                                 0,
                                 List.of(),
                                 MarkedText.format("%s is not loaded; a request loads it.", name)));
+    }
+
+    private static boolean isStuck(
+            ModelRecord model,
+            List<Optional<ShardStatus>> shards,
+            SortedMap<String, WorkerPresence> holders) {
+        return shards.stream()
+                        .flatMap(Optional::stream)
+                        .anyMatch(shard -> shard.phase() == ShardStatus.Phase.FAILED)
+                || (!shards.isEmpty()
+                        && shards.stream()
+                                .allMatch(shard -> shard.filter(ShardStatus::serving).isPresent())
+                        && holders.values().stream()
+                                .anyMatch(worker -> isUnreachable(worker, model)));
     }
 
     private static boolean isUnreachable(WorkerPresence worker, ModelRecord model) {

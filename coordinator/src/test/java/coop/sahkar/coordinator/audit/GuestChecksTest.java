@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.command.Command;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
@@ -36,7 +37,7 @@ class GuestChecksTest {
     private final Set<String> everDoubted = new TreeSet<>();
     private final Set<String> everExcluded = new TreeSet<>();
 
-    private enum Conduct {
+    enum Conduct {
         HONEST,
         /** All such workers return the same wrong result. */
         WRONG,
@@ -71,7 +72,7 @@ class GuestChecksTest {
         run(3 * STEPS_PER_HOUR);
 
         assertThat(everExcluded).containsExactly("g1");
-        assertThat(pool.log.state().members().excluded().get("g1").reason())
+        assertThat(Objects.requireNonNull(pool.log.state().members().excluded().get("g1")).reason())
                 .isEqualTo("quarantined after it declined 3 checks in a row of m");
     }
 

@@ -69,10 +69,12 @@ class CopyMethodsTest {
     private static final Map<String, Set<String>> ALSO_CHANGES =
             Map.ofEntries(
                     entry("CachedPrefix.withPositions", Set.of("sharedPrefix")),
+                    entry("Caller.withServedBy", Set.of("servedByDefault")),
                     entry("ProgressEvents.withFastPings", Set.of("headersMillis", "pingMillis")),
                     entry("Prompts.withEchoes", Set.of("echo", "fillInMiddle")),
                     entry("Proposal.withResult", Set.of("filing", "votes")),
                     entry("RouteQuery.withSharedPrefix", Set.of("epoch")),
+                    entry("Scenario.withServedBy", Set.of("policy", "servedBy")),
                     entry(
                             "StageOffer.withoutLoad",
                             Set.of("freePositions", "queuedRows", "sessions")),

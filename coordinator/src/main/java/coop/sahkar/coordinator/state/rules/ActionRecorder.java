@@ -76,8 +76,7 @@ final class ActionRecorder {
             case SetDraftModel set ->
                     modelSetting(Action.DRAFT_MODEL, set.modelId(), ModelRecord::draftModelId);
             case SetContextLength set -> contextLength(set.modelId());
-            case Command.ChangeDefaults change ->
-                    modelSetting(Action.DEFAULTS, change.modelId(), ModelRecord::defaults);
+            case Command.ChangeDefaults change -> defaults(change.modelId());
             case SetPinned set ->
                     modelSetting(
                             Action.PINNED, set.modelId(), model -> model.pinned() ? "on" : "off");
@@ -98,10 +97,8 @@ final class ActionRecorder {
             case PutAccount put -> operators(account(put.account().name()));
             case Command.CreateInvitation create -> invitation(create.invitation());
             case Command.RevokeInvitation revoke -> invitationRevocation(revoke.id());
-            case SignUp signUp when SignupRules.isNewGuest(after, signUp) -> signUp(signUp);
-            case SignUp signUp -> operators(signUp(signUp));
-            case Command.OfModeration moderation ->
-                    new ModerationRecorder(before, after, actor).record(moderation);
+            case SignUp signUp -> signUp(signUp);
+            case Command.OfModeration moderation -> moderation(moderation);
             case AddTicketKey add -> coordinatorKey(add.key());
             case AnnounceCoordinator announce -> announcement(announce.coordinator().id());
             case ForgetCoordinator forget -> append(action(Action.REMOVE_COORDINATOR, forget.id()));
@@ -142,6 +139,14 @@ final class ActionRecorder {
                         ? action(Action.CANCEL_WITHDRAWAL, notice.modelId())
                         : action(Action.WITHDRAW, notice.modelId())
                                 .put("effective_at", notice.withdrawnAtMillis()));
+    }
+
+    private PoolState moderation(Command.OfModeration command) {
+        return new ModerationRecorder(before, after, actor).record(command);
+    }
+
+    private PoolState defaults(String modelId) {
+        return modelSetting(Action.DEFAULTS, modelId, ModelRecord::defaults);
     }
 
     private PoolState contextLength(String modelId) {
@@ -202,6 +207,11 @@ final class ActionRecorder {
     }
 
     private PoolState signUp(SignUp signUp) {
+        PoolState recorded = signUpEntry(signUp);
+        return SignupRules.isNewGuest(after, signUp) ? recorded : operators(recorded);
+    }
+
+    private PoolState signUpEntry(SignUp signUp) {
         if (!recordsAll()) {
             return after;
         }

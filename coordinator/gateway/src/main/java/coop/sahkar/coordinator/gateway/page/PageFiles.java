@@ -43,14 +43,6 @@ public final class PageFiles {
 
     private static final String PREVIEW_PLACEHOLDER = "<!-- preview -->";
 
-    /** The title, and what forums and chat apps show for a link. */
-    private static final String PREVIEW =
-"""
-<title>%1$s</title>
-<meta property="og:title" content="%1$s" />
-<meta name="description" property="og:description" content="%2$s" />
-""";
-
     private static final int DIGEST_BYTES = 8;
 
     private static final String[] APP_FILES = {
@@ -176,7 +168,14 @@ public final class PageFiles {
 
     /** Returns the HTML page with this title and description, which may be any text. */
     public PageFile shell(String title, String description) {
-        String preview = PREVIEW.formatted(escape(title), escape(description));
+        // The title, and what forums and chat apps show for a link.
+        String preview =
+"""
+<title>%1$s</title>
+<meta property="og:title" content="%1$s" />
+<meta name="description" property="og:description" content="%2$s" />
+"""
+                        .formatted(escape(title), escape(description));
         return file(
                 SHELL,
                 shell.replace(PREVIEW_PLACEHOLDER, preview).getBytes(StandardCharsets.UTF_8));
