@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,11 +67,13 @@ public final class LatencyTable {
      *
      * @param micros one-way latency by peer id; {@link #UNREACHABLE} if the peer did not respond
      * @param kinds the number of each link's {@code LinkKind}, which is only displayed
+     * @param isGuest the peers that the median leaves out, because a guest can delay its replies
      */
     public void onReport(
             String workerId,
             SortedMap<String, Integer> micros,
             Map<String, Integer> kinds,
+            Predicate<String> isGuest,
             long nowMillis) {
         if (micros.size() > Limits.MAX_MEASURED_PEERS) {
             throw new IllegalArgumentException(
@@ -92,7 +95,7 @@ public final class LatencyTable {
                         new TreeMap<>(micros),
                         Map.copyOf(kinds),
                         floors,
-                        median(micros),
+                        median(micros, isGuest),
                         nowMillis));
     }
 
@@ -159,8 +162,13 @@ public final class LatencyTable {
         return row == null || !row.isFresh(nowMillis) ? DEFAULT_MEDIAN_MICROS : row.medianMicros();
     }
 
-    private static int median(SortedMap<String, Integer> micros) {
-        int[] known = micros.values().stream().mapToInt(m -> m).filter(m -> m > 0).toArray();
+    private static int median(SortedMap<String, Integer> micros, Predicate<String> isGuest) {
+        int[] known =
+                micros.keySet().stream()
+                        .filter(isGuest.negate())
+                        .mapToInt(micros::get)
+                        .filter(m -> m > 0)
+                        .toArray();
         Arrays.sort(known);
         return known.length == 0 ? DEFAULT_MEDIAN_MICROS : known[known.length / 2];
     }

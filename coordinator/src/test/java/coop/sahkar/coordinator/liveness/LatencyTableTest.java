@@ -35,6 +35,14 @@ class LatencyTableTest {
     }
 
     @Test
+    void guestsThatReplyLateDoNotRaiseAMembersEstimates() {
+        report("a", Map.of("x", 300, "guest1", 900_000, "guest2", 900_000), 0);
+
+        assertThat(table.between("a", "b", 0).micros()).isEqualTo(300 + UNKNOWN);
+        assertThat(table.between("a", "guest1", 0).micros()).isEqualTo(900_000);
+    }
+
+    @Test
     void unreachabilityAppliesToOneDirection() {
         report("a", Map.of("b", LatencyTable.UNREACHABLE), 0);
         assertThat(table.between("a", "b", 0).reachable()).isFalse();
@@ -57,13 +65,14 @@ class LatencyTableTest {
         for (int i = 0; i <= Limits.MAX_MEASURED_PEERS; i++) {
             many.put("w" + i, 5);
         }
-        assertThatThrownBy(() -> table.onReport("a", many, Map.of(), 0))
+        assertThatThrownBy(() -> table.onReport("a", many, Map.of(), _ -> false, 0))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("the maximum is 32");
     }
 
     private void report(String worker, Map<String, Integer> micros, long nowMillis) {
-        table.onReport(worker, new TreeMap<>(micros), Map.of(), nowMillis);
+        table.onReport(
+                worker, new TreeMap<>(micros), Map.of(), id -> id.startsWith("guest"), nowMillis);
     }
 
     @Test

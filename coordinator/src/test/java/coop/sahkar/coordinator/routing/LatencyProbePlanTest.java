@@ -75,7 +75,7 @@ class LatencyProbePlanTest {
         for (int i = 100; i < 132; i++) {
             known.put("t" + i, 10_000 - i);
         }
-        latencies.onReport("head", known, Map.of(), 0);
+        latencies.onReport("head", known, Map.of(), _ -> false, 0);
         TreeSet<String> tried = new TreeSet<>();
         for (int round = 0; round < 60; round++) {
             List<String> peers = peers("head", round);

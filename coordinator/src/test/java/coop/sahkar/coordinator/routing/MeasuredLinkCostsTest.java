@@ -17,7 +17,7 @@ class MeasuredLinkCostsTest {
     @Test
     void aRelayedWorkerCostsADetourUntilTheSenderHasMeasuredItsLink() {
         LatencyTable table = new LatencyTable();
-        table.onReport("a", new TreeMap<>(Map.of("b", 8_000)), Map.of(), 0);
+        table.onReport("a", new TreeMap<>(Map.of("b", 8_000)), Map.of(), _ -> false, 0);
         MeasuredLinkCosts costs = new MeasuredLinkCosts(table, 0);
 
         assertThat(costs.micros(offer("a"), offer("b"))).isEqualTo(8_000);

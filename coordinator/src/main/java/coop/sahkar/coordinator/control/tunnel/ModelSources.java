@@ -63,8 +63,8 @@ public final class ModelSources {
     }
 
     /**
-     * Like {@link #of} for a guest's worker, which gets no URL with a password, and reaches a
-     * publisher through a relay.
+     * Like {@link #of} for a guest's worker, which gets no URL with a password, gets no query since
+     * that may hold a token, and reaches a publisher through a relay.
      */
     public List<String> forGuest(ModelRecord model, PeerOrigin worker) {
         String publisher =
@@ -72,6 +72,7 @@ public final class ModelSources {
         return of(model, worker).stream()
                 .filter(source ->
                         !source.equals(NODE_SCHEME + publisher) && !authority(source).contains("@"))
+                .map(source -> source.replaceFirst("\\?[^#]*", ""))
                 .toList();
     }
 

@@ -363,6 +363,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                             workerId,
                             LatencyAdapter.fromWire(reported),
                             LatencyAdapter.kinds(reported),
+                            service::isGuest,
                             service.liveness().clockMillis());
         }
     }

@@ -242,6 +242,10 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return liveness;
     }
 
+    boolean isGuest(String workerId) {
+        return liveness.standings(log.state()).isStranger(workerId);
+    }
+
     LatencyTable latencies() {
         return latencies;
     }

@@ -86,6 +86,15 @@ class ModelSourcesTest {
     }
 
     @Test
+    void aGuestGetsNoCredentialsOfAWebSource() {
+        ModelRecord model =
+                model("https://u:secret@a.example/m.gguf", "https://b.example/m.gguf?token=secret");
+
+        assertThat(sources.of(model, HOME)).isEqualTo(model.sources());
+        assertThat(sources.forGuest(model, HOME)).containsExactly("https://b.example/m.gguf");
+    }
+
+    @Test
     void aProxyIsNotASharedRouter() {
         PeerOrigin proxied = new PeerOrigin(HOME.address(), AddressScope.INTERNET, true);
         assertThat(sources.of(offer("192.168.1.5:5000", proxied, null), proxied))

@@ -50,7 +50,7 @@ class OwnershipRulesTest {
         }
         issue(3, GUEST);
         assertThat(log.state().verifiedOwner("w1")).contains("asha");
-assertThat(log.state().accountOf("w1")).isEqualTo(GUEST);
+        assertThat(log.state().accountOf("w1")).isEqualTo(GUEST);
         assertThat(log.state().accountOf("w2")).isEqualTo("bela");
         assertThat(log.state().verifiedOwner("w2")).isEmpty();
         assertThat(PoolBackup.read(PoolBackup.write(log.state(), 1))).isEqualTo(log.state());
