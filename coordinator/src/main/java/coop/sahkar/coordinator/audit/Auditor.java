@@ -210,7 +210,8 @@ final class Auditor {
     static boolean mayExclude(PoolState state, WorkerStandings standings) {
         List<String> workers =
                 state.workers().keySet().stream().filter(id -> !standings.isStranger(id)).toList();
-        long excluded = workers.stream().filter(state.members().excluded()::containsKey).count();
+        long excluded =
+                workers.stream().filter(id -> state.members().excluded().containsKey(id)).count();
         return excluded == 0 || (excluded + 1) * WORKERS_PER_EXCLUSION <= workers.size();
     }
 

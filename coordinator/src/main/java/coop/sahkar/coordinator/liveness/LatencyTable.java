@@ -162,7 +162,7 @@ public final class LatencyTable {
         return row == null || !row.isFresh(nowMillis) ? DEFAULT_MEDIAN_MICROS : row.medianMicros();
     }
 
-    private static int median(SortedMap<String, Integer> micros, Predicate<String> isGuest) {
+    private static int median(Map<String, Integer> micros, Predicate<String> isGuest) {
         int[] known =
                 micros.keySet().stream()
                         .filter(isGuest.negate())

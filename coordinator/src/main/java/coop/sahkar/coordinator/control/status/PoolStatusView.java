@@ -343,7 +343,7 @@ public final class PoolStatusView {
                 model.id(),
                 () -> {
                     Set<Capability> common = EnumSet.allOf(Capability.class);
-                    SortedMap<String, WorkerPresence> holders = liveness.holders(model.id());
+                    Map<String, WorkerPresence> holders = liveness.holders(model.id());
                     liveness.standings(log.state()).preferMembers(holders.keySet()).stream()
                             .map(holders::get)
                             .filter(Objects::nonNull)
@@ -405,7 +405,7 @@ public final class PoolStatusView {
     }
 
     private ModelDefaultsStatus defaults(
-            PoolState state, SortedMap<String, WorkerPresence> presence, ModelRecord model) {
+            PoolState state, Map<String, WorkerPresence> presence, ModelRecord model) {
         List<WorkerPresence> workers =
                 liveness.standings(state).preferMembers(presence.keySet()).stream()
                         .map(presence::get)
