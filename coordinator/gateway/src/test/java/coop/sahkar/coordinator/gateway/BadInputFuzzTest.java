@@ -228,6 +228,12 @@ class BadInputFuzzTest {
                             call.finished(FinishReason.FINISH_REASON_STOP, 1);
                         });
         head.controlTokens = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+        fixture.pool.log.raiseFeatureLevel();
+        Caller.Reply reported =
+                post("/v1/completions", "{\"model\":\"tiny-Q8_0\",\"prompt\":\"x\"}");
+        VALID_REQUESTS.put(
+                "/v1/reports",
+                "{\"response\":%s,\"category\":\"spam\"}".formatted(reported.json().get("id")));
     }
 
     @AfterAll

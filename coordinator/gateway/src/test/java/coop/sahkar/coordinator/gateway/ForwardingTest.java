@@ -50,9 +50,11 @@ class ForwardingTest {
     private static final Pattern NEW_ID =
             Pattern.compile("\\b(key|req|resp|msg|chatcmpl|cmpl)[-_][\\w-]{12,}|inv-[0-9a-f]{8}");
 
-    /** Only the statuses must agree: two describe one coordinator, and each backup is a new one. */
+    /**
+     * Only the statuses must agree: each backup is new, and the others describe one coordinator.
+     */
     private static final Set<String> PER_NODE_BODIES =
-            Set.of("GET /metrics", "Cluster/Group", "GET /v1/backup");
+            Set.of("GET /metrics", "GET /health/reachability", "Cluster/Group", "GET /v1/backup");
 
     @TempDir private Path directory;
 
