@@ -314,6 +314,7 @@ class OpenPoolPagesIT {
         page.getByLabel("They join as").selectOption("guest");
         page.getByLabel("Number of people").fill("50");
         page.getByText("Create an invitation").click();
+        page.getByText("You can post this link in public").waitFor();
         String link =
                 "/invite#" + InBrowser.fragment(page.locator("#invitation-link").textContent());
         signUp(raider, link, "raider1");
@@ -412,6 +413,7 @@ class OpenPoolPagesIT {
         page.setViewportSize(DESKTOP_WIDTH, DESKTOP_HEIGHT);
         visitor.screenshot("open-pool/%s-desktop".formatted(name));
         page.setViewportSize(PHONE_WIDTH, PHONE_HEIGHT);
+        page.evaluate("scrollTo(0, 0)"); // or the sticky header covers the middle of the picture
         page.screenshot(
                 new Page.ScreenshotOptions()
                         .setFullPage(true)

@@ -5,9 +5,7 @@ import { ApiError, getApiKey, getJson, streamEvents } from "./api.js";
 import { ChatPage } from "./chat.js";
 import { chats } from "./chats.js";
 import { formatNumber, getLanguage, setLanguage, t } from "./i18n.js";
-import { InvitePage } from "./invite.js";
-import { JoinPage } from "./join.js";
-import { h, render, useEffect, useState } from "./lib.js";
+import { h, render, useEffect, useRef, useState } from "./lib.js";
 import { ReplacementWarning, useMembership } from "./membership.js";
 import { useFetch } from "./requests.js";
 import { DeviceLinkPage, SignInPrompt, useDeviceLink } from "./sign-in.js";
@@ -43,8 +41,11 @@ function lazyPage(load) {
         () => setSettled(true),
       );
     }, []);
-    return component
-      ? h(component, props)
+    if (component) {
+      return h(component, props);
+    }
+    return "hidden" in props && props.hidden
+      ? null
       : h(
           "main",
           { id: "content", class: "page" },
@@ -54,6 +55,8 @@ function lazyPage(load) {
 }
 
 const AccountPage = lazyPage(async () => (await import("./account.js")).AccountPage);
+const InvitePage = lazyPage(async () => (await import("./invite.js")).InvitePage);
+const JoinPage = lazyPage(async () => (await import("./join.js")).JoinPage);
 const PoolPage = lazyPage(async () => (await import("./pool.js")).PoolPage);
 const GovernancePage = lazyPage(async () => (await import("./governance.js")).GovernancePage);
 const OperatePage = lazyPage(async () => (await import("./operate.js")).OperatePage);
@@ -179,6 +182,9 @@ function App() {
   const [, setLanguageState] = useState(getLanguage);
   const { pool, unreachable } = usePool(page === "pool" || page === "operate");
   const about = useAbout();
+  // This page stays mounted after a visit, because it shows a new API key only once.
+  const visitedInvite = useRef(false);
+  visitedInvite.current ||= page === "invite";
   const { fragment, close } = useDeviceLink();
   const addsDevice = page === "account" && fragment !== "";
   const { loadedAccount, reloadAccount } = useAccount();
@@ -276,7 +282,8 @@ function App() {
       !addsDevice &&
       loaded &&
       h(AccountPage, { about, account, membership, reloadAccount }),
-    h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
+    visitedInvite.current &&
+      h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
     page === "together" && h(GovernancePage, { about, account, membership, proposals }),
     page === "operate" && h(OperatePage, { about, account, membership, pool }),
   ];

@@ -17,7 +17,7 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
  * @property {string} state
  */
 
-/** @typedef {{ id: string, link: string, expires_at: number, qr: string[] }} NewInvitation */
+/** @typedef {{ id: string, link: string, role: string, expires_at: number, qr: string[] }} NewInvitation */
 
 const POLL_MILLIS = 15_000;
 const ROLES = /** @type {const} */ (["member", "guest"]);
@@ -27,13 +27,14 @@ function NewLink({ invitation }) {
   const certificate = useFetch(
     invitation.link.startsWith("https:") ? "health/certificate" : "",
   ).value;
+  const advice = invitation.role === "guest" ? "guestInvitationCreated" : "invitationCreated";
   return h(
     "div",
     { class: "card new-invitation", role: "status" },
     h(
       "div",
       {},
-      h("p", {}, t("invitationCreated", { when: formatTime(invitation.expires_at) })),
+      h("p", {}, t(advice, { when: formatTime(invitation.expires_at) })),
       h(Copyable, { id: "invitation-link", label: t("invitationLink"), text: invitation.link }),
       certificate?.trusted === false && h("p", { class: "muted" }, t("invitationWarning")),
     ),

@@ -947,6 +947,10 @@ export const TEXTS = {
     "Send this link privately, or let the person scan the code. It is shown only now, and is valid until {when}.",
     "यह लिंक निजी तौर पर भेजें, या कोड स्कैन करवाएँ। यह केवल अभी दिखेगा, और {when} तक मान्य है।",
   ],
+  guestInvitationCreated: [
+    "You can post this link in public. It is shown only now, and is valid until {when}.",
+    "यह लिंक सार्वजनिक रूप से साझा किया जा सकता है। यह केवल अभी दिखेगा, और {when} तक मान्य है।",
+  ],
   invitationLink: ["Invitation link", "निमंत्रण लिंक"],
   qrCode: ["QR code of the invitation link", "निमंत्रण लिंक का QR कोड"],
   invitation: ["Invitation", "निमंत्रण"],
@@ -1401,8 +1405,8 @@ export const TEXTS = {
   account: ["Account", "खाता"],
   show: ["Show", "दिखाएँ"],
   noAccount: [
-    "No account {name} has given or used anything.",
-    "{name} नाम के किसी खाते ने कुछ दिया या खर्च नहीं किया।",
+    "The ledger has no entry for {name}.",
+    "बही में {name} की कोई प्रविष्टि नहीं है।",
   ],
   earned: ["Given", "दिया"],
   spent: ["Used", "खर्च किया"],
