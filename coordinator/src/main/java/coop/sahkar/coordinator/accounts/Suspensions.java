@@ -8,11 +8,25 @@ import java.time.temporal.ChronoUnit;
 import java.util.Optional;
 
 /** What a caller reads who is refused by an operator's decision. */
-final class Suspensions {
+public final class Suspensions {
     private Suspensions() {}
 
     static String ofAccount(AccountRegistry registry, Account account) {
         return message(registry, "This account is suspended", account.suspension());
+    }
+
+    /** Returns what a suspended account's worker reads, without a final period. */
+    public static String ofMachine(String reason) {
+        return "this machine's account is suspended: %s. Only the pool's operators or a vote can reinstate it"
+                .formatted(withoutPeriod(reason));
+    }
+
+    /** Returns the notice for a worker that the lockdown covers. */
+    public static String ofLockedOutMachine(AccountRegistry registry) {
+        return message(
+                registry,
+                "This machine gets no work until the lockdown ends",
+                registry.moderation().lockdown().reason());
     }
 
     /** Returns the lockdown's message if it covers a guest who joined at this Unix time. */
@@ -40,7 +54,11 @@ final class Suspensions {
         return "%s: %s. Questions go to the pool's operators%s."
                 .formatted(
                         what,
-                        reason.replaceFirst("\\.$", ""),
-                        contact.isEmpty() ? "" : " (" + contact + ")");
+                        withoutPeriod(reason),
+                        contact.isEmpty() ? "" : " (" + withoutPeriod(contact) + ")");
+    }
+
+    private static String withoutPeriod(String text) {
+        return text.replaceFirst("\\.$", "");
     }
 }

@@ -121,6 +121,17 @@ class OpenPoolIT {
                     .contains("guests_serve_members", "guests_never_expire");
             succeed(HOST, "policy", "set", "guests.need_consent=on", "guests.idle_days=90");
             assertThat(run(OPERATOR, "doctor", "--json").out()).doesNotContain("guests_");
+
+            succeed(OPERATOR, "lockdown", "on", "--reason", "A test.");
+            PublicPool.awaitOutput(
+                    worker, "gets no work until the lockdown ends: A test. Questions");
+            succeed(OPERATOR, "lockdown", "off");
+            succeed(OPERATOR, "people", "suspend", "ravi", "--reason", "Altered text.");
+            PublicPool.awaitOutput(worker, "account is suspended: Altered text. Only");
+            assertThat(fail("ravi", "chat", "Hello"))
+                    .contains("Altered text.")
+                    .doesNotContain("Sign this machine in");
+            succeed(OPERATOR, "people", "reinstate", "ravi");
         }
         succeed(OPERATOR, "notice", "clear");
         assertThat(succeed("ravi", "notice")).contains("no notice");

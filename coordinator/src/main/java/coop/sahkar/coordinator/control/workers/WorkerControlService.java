@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control.workers;
 
 import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.coordinator.accounts.Suspensions;
 import coop.sahkar.coordinator.control.DirectEndpoint;
 import coop.sahkar.coordinator.control.GatewayAddresses;
 import coop.sahkar.coordinator.control.PeerOrigin;
@@ -37,6 +38,7 @@ import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.RetireReply;
@@ -615,13 +617,21 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshot());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
-            connection.sendNotice(
+            WorkerStandings standings = liveness.standings(state);
+            PoolNotice notice =
                     notices.of(
                             id,
-                            liveness.standings(state).isStranger(id),
+                            standings.isStranger(id),
                             assignments.lastCopies(id).stream()
                                     .map(held -> held.getModelId())
-                                    .collect(Collectors.toSet())));
+                                    .collect(Collectors.toSet()));
+            connection.sendNotice(
+                    standings.isLockedOut(id)
+                            ? notice.toBuilder()
+                                    .setAnnouncement(
+                                            Suspensions.ofLockedOutMachine(state.accounts()))
+                                    .build()
+                            : notice);
         }
     }
 
@@ -644,10 +654,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         Optional<String> suspension = liveness.standings(state).suspension(id);
         if (suspension.isPresent()) {
             connection.refuse(
-                    Problem.of(
-                            Problem.Kind.UNAUTHORIZED,
-                            "this machine's account is suspended: %s. Only the pool's operators or a vote can reinstate it"
-                                    .formatted(suspension.get())));
+                    Problem.of(Problem.Kind.UNAUTHORIZED, Suspensions.ofMachine(suspension.get())));
             return true;
         }
         Optional<Exclusion> refusal = liveness.standings(state).refusal(id);

@@ -59,7 +59,11 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
             return new CommandFailure(exitCode(failure), proxy.get(), failure);
         }
         Matcher header = HEADER_ADVICE.matcher(errorMessage(failure));
-        if (header.find() || failure instanceof InferenceException.Unauthorized) {
+        // A suspension is unauthorized too, but no other key ends it.
+        boolean lacksKey =
+                failure instanceof InferenceException.Unauthorized
+                        && errorMessage(failure).contains("API key");
+        if (header.find() || lacksKey) {
             return new CommandFailure(
                     exitCode(failure), header.replaceFirst(".") + " " + SIGN_IN, failure);
         }
