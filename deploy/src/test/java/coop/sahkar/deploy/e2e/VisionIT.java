@@ -27,6 +27,7 @@ import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.imageio.ImageIO;
+import org.assertj.core.api.ThrowingConsumer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -140,9 +141,9 @@ class VisionIT {
         stream(
                 body,
                 lines,
-                route -> {
-                    lost.add(route.get(stage));
-                    pool.node(route.get(stage)).kill();
+                response -> {
+                    lost.add(route(response).get(stage));
+                    pool.node(lost.getFirst()).kill();
                 });
 
         assertThat(pool.status().getRepairs().getLast(0).getLostWorkersList()).isEqualTo(lost);
@@ -181,7 +182,7 @@ class VisionIT {
      * Appends whole events to {@code lines} until the stream ends or breaks. Resumes after the last
      * event that is there already.
      */
-    private void stream(String body, List<String> lines, FaultedGeneration.Fault fault)
+    private void stream(String body, List<String> lines, ThrowingConsumer<HttpResponse<?>> fault)
             throws Exception {
         HttpRequest.Builder request = request(body).header("x-sahkar-resumable", "true");
         lines.reversed().stream()
@@ -202,7 +203,7 @@ class VisionIT {
                     lines.addAll(event.subList(0, event.size() - 1));
                     event.clear();
                     if (++events == EVENTS_BEFORE_FAULT) {
-                        fault.inject(route(response));
+                        fault.accept(response);
                         pool.restoreLinks();
                     }
                 }
