@@ -128,7 +128,7 @@ class OpenPoolIT {
             succeed(OPERATOR, "lockdown", "off");
             succeed(OPERATOR, "people", "suspend", "ravi", "--reason", "Altered text.");
             PublicPool.awaitOutput(worker, "account is suspended: Altered text. Only");
-            assertThat(fail("ravi", "chat", "Hello"))
+            assertThat(fail("ravi", "chat", "--model", "any", "Hello"))
                     .contains("Altered text.")
                     .doesNotContain("Sign this machine in");
             succeed(OPERATOR, "people", "reinstate", "ravi");

@@ -1404,10 +1404,7 @@ export const TEXTS = {
   statement: ["The ledger of an account", "किसी खाते का हिसाब"],
   account: ["Account", "खाता"],
   show: ["Show", "दिखाएँ"],
-  noAccount: [
-    "The ledger has no entry for {name}.",
-    "बही में {name} की कोई प्रविष्टि नहीं है।",
-  ],
+  noAccount: ["The ledger has no entry for {name}.", "बही में {name} की कोई प्रविष्टि नहीं है।"],
   earned: ["Given", "दिया"],
   spent: ["Used", "खर्च किया"],
   balance: ["Balance", "शेष"],
