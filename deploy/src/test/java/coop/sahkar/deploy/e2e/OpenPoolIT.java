@@ -173,7 +173,7 @@ class OpenPoolIT {
                 "unblock",
                 PublicPool.find("blk-\\w+", succeed(HOST, "people", "blocks")));
         succeed(OPERATOR, "people", "reinstate", "ravi");
-        succeed("ravi", "keys", "list");
+        assertThat(succeed("ravi", "keys", "list")).containsPattern("default +ravi");
 
         String block = succeed(OPERATOR, "people", "block", "127.0.0.0/24", "--reason", "Spam.");
         assertThat(fail("ravi2", "join", url, "--name", "ravi2")).contains("Spam.");

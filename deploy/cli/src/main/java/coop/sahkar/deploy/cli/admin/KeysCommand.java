@@ -13,6 +13,7 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;
+import coop.sahkar.proto.v1.GetPolicyRequest;
 import coop.sahkar.proto.v1.KeyMessage;
 import coop.sahkar.proto.v1.ListKeysRequest;
 import coop.sahkar.proto.v1.RevokeKeyRequest;
@@ -170,11 +171,21 @@ public final class KeysCommand extends Subcommand {
                 () ->
                         keys.isEmpty()
                                 ? "No keys yet; create one with 'sahkar keys create --account NAME'."
-                                : table(keys));
+                                : table(keys, guestsNeedConsent() ? "default" : "any"));
         return ExitCode.OK;
     }
 
-    private static Table table(List<KeyMessage> keys) {
+    private boolean guestsNeedConsent() {
+        return operator
+                .call(stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance()))
+                .getSettingsList()
+                .stream()
+                .anyMatch(setting ->
+                        setting.getName().equals("guests.need_consent")
+                                && setting.getValue().equals("on"));
+    }
+
+    private static Table table(List<KeyMessage> keys, String withoutList) {
         Table table =
                 new Table(
                         "KEY",
@@ -196,7 +207,7 @@ public final class KeysCommand extends Subcommand {
                         key.getRevokedAtMillis() == 0 ? "active" : "revoked",
                         key.getLabel(),
                         key.getServedByCount() == 0
-                                ? "default"
+                                ? withoutList
                                 : String.join(",", key.getServedByList()),
                         key.getCreatedBy().isEmpty() ? "unknown" : key.getCreatedBy()));
         return table;
