@@ -40,6 +40,7 @@ final class Raid {
     private static final int MEMBERS_ONLY_DIVISOR = 3;
 
     private static final int MAX_REPORTS = 10;
+    private static final int MAX_WARM_UP_ROUNDS = 30;
     private static final String CHAT = "/v1/chat/completions";
 
     private final Time time = Time.system();
@@ -84,7 +85,7 @@ final class Raid {
         figures.put("quiet_median_wait_millis", medianWaitMillis(false));
         join();
         progress.accept("measuring the members' wait during the raid");
-        var _ = medianWaitMillis(true);
+        warmUp();
         figures.put("raid_median_wait_millis", medianWaitMillis(true));
         figures.put("guest_requests", guestRequests);
         countResponses();
@@ -124,6 +125,15 @@ final class Raid {
         Polling.until("guests' workers to serve", () -> servingGuests() > 0);
         figures.put("guests", plan.guests());
         figures.put("guest_workers", workers);
+    }
+
+    /** Routes avoid a guest's shard until a witness has checked it, which may take a while. */
+    private void warmUp() throws InterruptedException {
+        for (int round = 0;
+                round < MAX_WARM_UP_ROUNDS && served.stream().noneMatch(Served::isAltered);
+                round++) {
+            var _ = medianWaitMillis(true);
+        }
     }
 
     private long servingGuests() {
