@@ -49,8 +49,15 @@ final class GuestPlanner {
         this.overflow = new Planner(new WaitStarts(waitStarts, WAITS_SCOPE), onRefusal);
     }
 
-    /** Ends the saved waits of overflow models, once a pool has no guests. */
-    static void endWaits(SortedMap<String, Long> waitStarts) {
+    /**
+     * Gives the overflow models back to the members' planner, and ends their saved waits, once a
+     * pool has no guests. Without such models, the members' target stays, also in the middle of a
+     * move.
+     */
+    void end(SortedMap<String, Long> waitStarts) {
+        if (!overflowModels.isEmpty()) {
+            members.invalidateTarget();
+        }
         waitStarts.subMap(WAITS_SCOPE, WAITS_SCOPE + Character.MAX_VALUE).clear();
     }
 
@@ -97,7 +104,7 @@ final class GuestPlanner {
         return Optional.of(combine(all));
     }
 
-    /** Hides the shards of guests and of overflow models, and the generations that they cause. */
+    /** Hides the shards of guests and of overflow models. */
     private PlanInput membersView(PlanInput own) {
         return own.filterShards((workerId, shard) ->
                 !guests.contains(workerId) && !overflowModels.contains(shard.modelId()));

@@ -105,9 +105,8 @@ public final class PlacementController {
             return guests.plan(snapshot, barred, guestIds);
         }
         if (guests != null) {
+            guests.end(waitStarts);
             guests = null;
-            GuestPlanner.endWaits(waitStarts);
-            planner.invalidateTarget();
         }
         PlanInput input = planner.observe(snapshot, barred);
         if (!planner.isSettled(input, snapshot.nowMillis())) {

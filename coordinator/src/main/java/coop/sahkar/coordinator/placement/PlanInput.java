@@ -194,7 +194,7 @@ public record PlanInput(
                 untuned);
     }
 
-    /** Returns a copy whose placement has only these shards, by worker id, and no generation. */
+    /** Returns a copy whose placement has only these shards, by worker id. */
     PlanInput filterShards(BiPredicate<String, AssignedShard> visible) {
         SortedMap<String, List<AssignedShard>> kept = new TreeMap<>(current.assignments());
         kept.replaceAll(

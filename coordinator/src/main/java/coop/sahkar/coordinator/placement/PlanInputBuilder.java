@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Span;
@@ -71,7 +72,8 @@ final class PlanInputBuilder {
                 workers,
                 leaving,
                 models,
-                state.placement(),
+                // Without its generation, which guests' shards change too.
+                new Placement(0, 0, state.placement().assignments()),
                 state.policy().kvPositions(),
                 state.policy().minKvPositions());
     }

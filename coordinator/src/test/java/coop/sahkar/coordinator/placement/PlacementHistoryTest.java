@@ -26,6 +26,7 @@ import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
 
 /**
  * Random histories of a pool. No proposal may be refused, no wait may be overdue or renewed, and
@@ -93,7 +94,12 @@ class PlacementHistoryTest {
         }
     }
 
-    static void runWithAndWithoutGuests(long number) {
+    @Test
+    void theLastGuestsDepartureDoesNotChangeAMoveOfTheMembers() {
+        runWithAndWithoutGuests(18_660_186_655L);
+    }
+
+    private static void runWithAndWithoutGuests(long number) {
         History alone = new History(number);
         History withGuests = new History(number);
         traced(number, alone, () -> alone.runWithGuests(null));
