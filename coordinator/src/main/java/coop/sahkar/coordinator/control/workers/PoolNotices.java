@@ -1,6 +1,9 @@
 package coop.sahkar.coordinator.control.workers;
 
 import coop.sahkar.base.ModelNames;
+import coop.sahkar.coordinator.accounts.Suspensions;
+import coop.sahkar.coordinator.state.WorkerStandings;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.model.capacity.Outages;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.Wire;
@@ -28,6 +31,7 @@ final class PoolNotices {
     private final PoolNotice common;
     private final String namedOutage;
     private final String anonymousOutage;
+    private final String lockedOutAnnouncement;
     private final Map<String, Long> lentBytes = new HashMap<>();
 
     /** By model id, the least memory that other workers would have to lend. */
@@ -36,8 +40,10 @@ final class PoolNotices {
     /** By the id of a leaving worker, the ids of the models that it still holds. */
     private final Map<String, Set<String>> leavingModels = new HashMap<>();
 
-    /** {@code announcement} is the operators' notice; empty for none. */
-    PoolNotices(String poolName, String announcement, PoolStatus status) {
+    PoolNotices(String poolName, AccountRegistry accounts, PoolStatus status) {
+        String announcement = accounts.moderation().notice();
+        this.lockedOutAnnouncement =
+                (Suspensions.ofLockedOutMachine(accounts) + " " + announcement).strip();
         this.status = status;
         this.capacity = new PoolCapacity(status);
         Optional<ModelCoverage> down = Outages.unavailable(status).stream().findFirst();
@@ -81,12 +87,11 @@ final class PoolNotices {
     }
 
     /**
-     * Returns one worker's notice.
+     * Returns one worker's notice. A guest's worker learns no names.
      *
-     * @param guest whether it is a guest's worker, which learns no names
      * @param lastCopies the ids of the models of which only this worker has some layers
      */
-    PoolNotice of(String workerId, boolean guest, Set<String> lastCopies) {
+    PoolNotice of(String workerId, WorkerStandings standings, Set<String> lastCopies) {
         long others = capacity.lentBytes() - lentBytes.getOrDefault(workerId, 0L);
         List<String> dependent =
                 status.getModelsList().stream()
@@ -103,8 +108,11 @@ final class PoolNotices {
                         .toList();
         PoolNotice.Builder notice =
                 common.toBuilder()
-                        .setOutage(guest ? anonymousOutage : namedOutage)
+                        .setOutage(standings.isStranger(workerId) ? anonymousOutage : namedOutage)
                         .addAllDependentModels(dependent);
+        if (standings.isLockedOut(workerId)) {
+            notice.setAnnouncement(lockedOutAnnouncement);
+        }
         Set<String> leftModels = leavingModels.get(workerId);
         if (leftModels != null) {
             addReplacements(notice, leftModels);

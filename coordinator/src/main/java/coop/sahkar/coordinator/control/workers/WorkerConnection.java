@@ -363,7 +363,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                             workerId,
                             LatencyAdapter.fromWire(reported),
                             LatencyAdapter.kinds(reported),
-                            service::isGuest,
+                            service::needsConsent,
                             service.liveness().clockMillis());
         }
     }

@@ -38,7 +38,6 @@ import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
-import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RendezvousCall;
 import coop.sahkar.proto.v1.RetireReply;
@@ -244,8 +243,11 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return liveness;
     }
 
-    boolean isGuest(String workerId) {
-        return liveness.standings(log.state()).isStranger(workerId);
+    /** True for a worker that serves only the requests that consent to guests. */
+    boolean needsConsent(String workerId) {
+        PoolState state = log.state();
+        return state.accounts().access().guests().needConsent()
+                && liveness.standings(state).isStranger(workerId);
     }
 
     LatencyTable latencies() {
@@ -611,27 +613,18 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         if (connections.isEmpty() || state.cluster().level() < FeatureLevel.ON_DEMAND) {
             return;
         }
-        PoolNotices notices =
-                new PoolNotices(
-                        poolName(state), state.accounts().moderation().notice(), status.get());
+        PoolNotices notices = new PoolNotices(poolName(state), state.accounts(), status.get());
+        WorkerStandings standings = liveness.standings(state);
         AssignmentBuilder assignments = new AssignmentBuilder(state, liveness.snapshot());
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
-            WorkerStandings standings = liveness.standings(state);
-            PoolNotice notice =
+            connection.sendNotice(
                     notices.of(
                             id,
-                            standings.isStranger(id),
+                            standings,
                             assignments.lastCopies(id).stream()
                                     .map(held -> held.getModelId())
-                                    .collect(Collectors.toSet()));
-            connection.sendNotice(
-                    standings.isLockedOut(id)
-                            ? notice.toBuilder()
-                                    .setAnnouncement(
-                                            Suspensions.ofLockedOutMachine(state.accounts()))
-                                    .build()
-                            : notice);
+                                    .collect(Collectors.toSet())));
         }
     }
 

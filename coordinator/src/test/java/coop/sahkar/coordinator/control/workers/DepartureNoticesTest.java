@@ -2,6 +2,9 @@ package coop.sahkar.coordinator.control.workers;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerStandings;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ShardReport;
@@ -17,6 +20,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** When the pool prepares for a worker's departure, and what it tells the leaving worker. */
 class DepartureNoticesTest {
+
+    private static final WorkerStandings MEMBERS = new WorkerStandings(PoolState.EMPTY);
     private static final long GB = 1_000_000_000;
 
     private final StopNotice notice = new StopNotice();
@@ -64,12 +69,12 @@ class DepartureNoticesTest {
                         .addWorkers(worker("c", "other", ShardState.SHARD_STATE_FETCHING))
                         .addWorkers(worker("d", "other", ShardState.SHARD_STATE_LOADING))
                         .build();
-        PoolNotices notices = new PoolNotices("pool", "", status);
+        PoolNotices notices = new PoolNotices("pool", AccountRegistry.EMPTY, status);
 
-        PoolNotice leaving = notices.of("a", false, Set.of());
+        PoolNotice leaving = notices.of("a", MEMBERS, Set.of());
         assertThat(leaving.getReplacementBytes()).isEqualTo(27 * GB);
         assertThat(leaving.getReplacementLoading()).isFalse();
-        assertThat(notices.of("b", false, Set.of()).getReplacementBytes()).isZero();
+        assertThat(notices.of("b", MEMBERS, Set.of()).getReplacementBytes()).isZero();
     }
 
     @ParameterizedTest
@@ -92,8 +97,8 @@ class DepartureNoticesTest {
                 .setWorkerId("b")
                 .setMemoryBytes(otherGigabytes * GB);
         assertThat(
-                        new PoolNotices("pool", "", status.build())
-                                .of("a", false, Set.of())
+                        new PoolNotices("pool", AccountRegistry.EMPTY, status.build())
+                                .of("a", MEMBERS, Set.of())
                                 .getDependentModelsList())
                 .hasSize(dependent);
     }
