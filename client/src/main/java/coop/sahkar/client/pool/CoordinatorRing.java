@@ -68,8 +68,7 @@ final class CoordinatorRing {
                 String address = coordinator.address().toString();
                 lastStatus = e.getStatus();
                 if (lastStatus.getCode() != Status.Code.UNAVAILABLE) {
-                    throw InferenceException.of(
-                            PoolMessages.failure(PoolMessages.problem(lastStatus, address)));
+                    throw InferenceException.of(PoolMessages.failure(lastStatus, address));
                 }
                 unreachable.add(address);
             }

@@ -32,6 +32,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Converts between the client's types and protobuf messages; types shared with the server are
@@ -179,6 +180,17 @@ final class PoolMessages {
 
     /** Converts a pool error into a failure for the router. */
     static Failure failure(Problem problem) {
+        return failure(problem, null);
+    }
+
+    /**
+     * Converts the gRPC status of a call that did reach a coordinator, and keeps it as the cause.
+     */
+    static Failure failure(Status status, String coordinator) {
+        return failure(problem(status, coordinator), status.asRuntimeException());
+    }
+
+    private static Failure failure(Problem problem, @Nullable Throwable cause) {
         FailureKind kind =
                 switch (problem.kind()) {
                     case INVALID_REQUEST -> FailureKind.BAD_REQUEST;
@@ -208,7 +220,7 @@ final class PoolMessages {
                 retryAfter,
                 retryable,
                 Optional.of(problem.kind()),
-                null,
+                cause,
                 kind == FailureKind.BAD_REQUEST && Failure.isOption(problem.field()));
     }
 
@@ -232,8 +244,7 @@ final class PoolMessages {
                 status.getVision());
     }
 
-    /** Converts the gRPC status of a call that did reach a coordinator. */
-    static Problem problem(Status status, String coordinator) {
+    private static Problem problem(Status status, String coordinator) {
         String description = status.getDescription() == null ? "" : status.getDescription();
         return switch (status.getCode()) {
             case INVALID_ARGUMENT, OUT_OF_RANGE ->

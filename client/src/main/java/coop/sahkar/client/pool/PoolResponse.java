@@ -239,13 +239,14 @@ final class PoolResponse implements Answer {
         if (isConnectionLoss(status) && tryResume()) {
             return new AnswerEvent.Alive();
         }
+        if (!status.isOk()) {
+            return new AnswerEvent.Failed(PoolMessages.failure(status, address));
+        }
         Problem problem =
-                status.isOk()
-                        ? Problem.of(
-                                Problem.Kind.PROTOCOL,
-                                "The coordinator at %s ended the response without a final event."
-                                        .formatted(address))
-                        : PoolMessages.problem(status, address);
+                Problem.of(
+                        Problem.Kind.PROTOCOL,
+                        "The coordinator at %s ended the response without a final event."
+                                .formatted(address));
         return new AnswerEvent.Failed(PoolMessages.failure(problem));
     }
 

@@ -124,12 +124,13 @@ class OpenPoolIT {
 
             succeed(OPERATOR, "lockdown", "on", "--reason", "A test.");
             PublicPool.awaitOutput(
-                    worker, "gets no work until the lockdown ends: A test. Questions");
+                    worker,
+                    "gets no work until the lockdown ends: A test. Questions go to the pool's operators. Restart at six.");
             succeed(OPERATOR, "lockdown", "off");
-            succeed(OPERATOR, "people", "suspend", "ravi", "--reason", "Altered text.");
-            PublicPool.awaitOutput(worker, "account is suspended: Altered text. Only");
+            succeed(OPERATOR, "people", "suspend", "ravi", "--reason", "Sold an API key.");
+            PublicPool.awaitOutput(worker, "account is suspended: Sold an API key. Only");
             assertThat(fail("ravi", "chat", "--model", "any", "Hello"))
-                    .contains("Altered text.")
+                    .contains("Sold an API key.")
                     .doesNotContain("Sign this machine in");
             succeed(OPERATOR, "people", "reinstate", "ravi");
         }

@@ -62,7 +62,7 @@ final class CliExceptionHandler implements IExecutionExceptionHandler, IParamete
         // A suspension is unauthorized too, but no other key ends it.
         boolean lacksKey =
                 failure instanceof InferenceException.Unauthorized
-                        && errorMessage(failure).contains("API key");
+                        && Status.fromThrowable(failure).getCode() != Status.Code.PERMISSION_DENIED;
         if (header.find() || lacksKey) {
             return new CommandFailure(
                     exitCode(failure), header.replaceFirst(".") + " " + SIGN_IN, failure);

@@ -13,7 +13,6 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;
-import coop.sahkar.proto.v1.GetPolicyRequest;
 import coop.sahkar.proto.v1.KeyMessage;
 import coop.sahkar.proto.v1.ListKeysRequest;
 import coop.sahkar.proto.v1.RevokeKeyRequest;
@@ -176,13 +175,7 @@ public final class KeysCommand extends Subcommand {
     }
 
     private boolean guestsNeedConsent() {
-        return operator
-                .call(stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance()))
-                .getSettingsList()
-                .stream()
-                .anyMatch(setting ->
-                        setting.getName().equals("guests.need_consent")
-                                && setting.getValue().equals("on"));
+        return "on".equals(PolicyCommand.read(operator).get("guests.need_consent"));
     }
 
     private static Table table(List<KeyMessage> keys, String withoutList) {

@@ -93,10 +93,7 @@ public final class PolicyCommand extends Subcommand {
     @Override
     public Integer call() {
         SetPolicyRequest request = action == Action.SET ? buildRequest() : null;
-        Map<String, String> before =
-                values(
-                        operator.call(
-                                stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance())));
+        Map<String, String> before = read(operator);
         if (request == null) {
             output.print(out(), () -> before, () -> describeChanges(Map.of(), before));
         } else {
@@ -104,6 +101,11 @@ public final class PolicyCommand extends Subcommand {
             output.print(out(), () -> after, () -> describeChanges(before, after));
         }
         return ExitCode.OK;
+    }
+
+    /** Returns the pool's settings by name. */
+    static Map<String, String> read(OperatorOptions operator) {
+        return values(operator.call(stub -> stub.getPolicy(GetPolicyRequest.getDefaultInstance())));
     }
 
     private static Map<String, String> values(PolicyReply reply) {
