@@ -10,6 +10,7 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The pool's accounts, API keys and rate limits. Immutable.
@@ -19,6 +20,7 @@ import java.util.stream.Collectors;
  * @param keys by hash, including revoked keys
  * @param dayUsage today's token usage
  * @param invitations by hash, including recent ones that no longer work
+ * @param index follows from the accounts and the keys
  */
 public record AccountRegistry(
         AccessPolicy access,
@@ -26,7 +28,9 @@ public record AccountRegistry(
         SortedMap<String, ApiKey> keys,
         DailyUsage dayUsage,
         SortedMap<String, Invitation> invitations,
-        Moderation moderation) {
+        Moderation moderation,
+        AccountIndex index) {
+
     public static final AccountRegistry EMPTY =
             new AccountRegistry(
                     AccessPolicy.DEFAULT,
@@ -42,8 +46,28 @@ public record AccountRegistry(
         invitations = Collections.unmodifiableSortedMap(invitations);
     }
 
+    /** Creates a registry, and builds its index. */
+    public AccountRegistry(
+            AccessPolicy access,
+            SortedMap<String, Account> accounts,
+            SortedMap<String, ApiKey> keys,
+            DailyUsage dayUsage,
+            SortedMap<String, Invitation> invitations,
+            Moderation moderation) {
+        this(
+                access,
+                accounts,
+                keys,
+                dayUsage,
+                invitations,
+                moderation,
+                AccountIndex.EMPTY
+                        .replaceAccounts(List.of(), accounts.values())
+                        .replaceKeys(List.of(), keys.values()));
+    }
+
     public Optional<Account> findByName(String name) {
-        return accounts.values().stream().filter(a -> a.name().equals(name)).findFirst();
+        return index.accountId(name).map(id -> accounts.get(id));
     }
 
     /** Finds the account that the ledger or the public record calls by this name. */
@@ -52,7 +76,7 @@ public record AccountRegistry(
     }
 
     public Optional<ApiKey> findKey(String id) {
-        return keys.values().stream().filter(key -> key.id().equals(id)).findFirst();
+        return Optional.ofNullable(index.keyHashes().get(id)).map(hash -> keys.get(hash));
     }
 
     public Optional<Invitation> findInvitation(String id) {
@@ -61,8 +85,7 @@ public record AccountRegistry(
 
     /** Whether the account has an active key with this role. */
     public boolean hasActiveKey(String accountId, Role role) {
-        return keys.values().stream()
-                .anyMatch(key -> key.accountId().equals(accountId) && grants(key, role));
+        return keysOf(accountId).stream().anyMatch(key -> grants(key, role));
     }
 
     /** Returns the ids of the accounts that have an active key with this role. */
@@ -75,10 +98,7 @@ public record AccountRegistry(
 
     /** The ids of the accounts that have an active operator key. */
     public SortedSet<String> operators() {
-        return keys.values().stream()
-                .filter(key -> grants(key, Role.OPERATOR))
-                .map(ApiKey::accountId)
-                .collect(Collectors.toCollection(TreeSet::new));
+        return withActiveKey(Role.OPERATOR);
     }
 
     /** Returns an account's name, or the id itself if there is no such account. */
@@ -115,8 +135,7 @@ public record AccountRegistry(
 
     /** An account's keys, oldest first. */
     public List<ApiKey> keysOf(String accountId) {
-        return keys.values().stream()
-                .filter(key -> key.accountId().equals(accountId))
+        return present(keys, index.keyHashesOf(accountId).stream()).stream()
                 .sorted(Comparator.comparingLong(ApiKey::createdAtMillis).thenComparing(ApiKey::id))
                 .toList();
     }
@@ -129,7 +148,7 @@ public record AccountRegistry(
 
     /** Returns a copy with another access policy. */
     public AccountRegistry with(AccessPolicy other) {
-        return new AccountRegistry(other, accounts, keys, dayUsage, invitations, moderation);
+        return new AccountRegistry(other, accounts, keys, dayUsage, invitations, moderation, index);
     }
 
     /** Returns a copy with the account added or replaced. */
@@ -144,7 +163,16 @@ public record AccountRegistry(
         }
         SortedMap<String, Account> updated = new TreeMap<>(accounts);
         changed.forEach(account -> updated.put(account.id(), account));
-        return new AccountRegistry(access, updated, keys, dayUsage, invitations, moderation);
+        return new AccountRegistry(
+                access,
+                updated,
+                keys,
+                dayUsage,
+                invitations,
+                moderation,
+                index.replaceAccounts(
+                        present(accounts, changed.stream().map(Account::id)),
+                        present(updated, changed.stream().map(Account::id))));
     }
 
     /** Returns a copy with the key added or replaced. */
@@ -156,7 +184,16 @@ public record AccountRegistry(
     public AccountRegistry withKeys(List<ApiKey> changed) {
         SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
         changed.forEach(key -> updated.put(key.hash(), key));
-        return new AccountRegistry(access, accounts, updated, dayUsage, invitations, moderation);
+        return new AccountRegistry(
+                access,
+                accounts,
+                updated,
+                dayUsage,
+                invitations,
+                moderation,
+                index.replaceKeys(
+                        present(keys, changed.stream().map(ApiKey::hash)),
+                        present(updated, changed.stream().map(ApiKey::hash))));
     }
 
     /** Returns a copy with the newer usage merged in, ignoring unknown accounts. */
@@ -169,28 +206,36 @@ public record AccountRegistry(
                 keys,
                 dayUsage.with(new DailyUsage(newer.day(), known)),
                 invitations,
-                moderation);
+                moderation,
+                index);
     }
 
     /** Returns a copy with the invitation added or replaced. */
     public AccountRegistry with(Invitation invitation) {
         SortedMap<String, Invitation> updated = new TreeMap<>(invitations);
         updated.put(invitation.hash(), invitation);
-        return new AccountRegistry(access, accounts, keys, dayUsage, updated, moderation);
+        return new AccountRegistry(access, accounts, keys, dayUsage, updated, moderation, index);
     }
 
     /** Returns a copy without the invitation. */
     public AccountRegistry without(Invitation invitation) {
         SortedMap<String, Invitation> updated = new TreeMap<>(invitations);
         updated.remove(invitation.hash());
-        return new AccountRegistry(access, accounts, keys, dayUsage, updated, moderation);
+        return new AccountRegistry(access, accounts, keys, dayUsage, updated, moderation, index);
     }
 
     /** Returns a copy without the key. */
     public AccountRegistry without(ApiKey key) {
         SortedMap<String, ApiKey> updated = new TreeMap<>(keys);
         updated.remove(key.hash());
-        return new AccountRegistry(access, accounts, updated, dayUsage, invitations, moderation);
+        return new AccountRegistry(
+                access,
+                accounts,
+                updated,
+                dayUsage,
+                invitations,
+                moderation,
+                index.replaceKeys(present(keys, Stream.of(key.hash())), List.of()));
     }
 
     /** Returns a copy without these accounts, their keys and their usage. */
@@ -200,18 +245,25 @@ public record AccountRegistry(
         SortedMap<String, Long> otherTokens = new TreeMap<>(dayUsage.tokens());
         otherAccounts.keySet().removeIf(ids::contains);
         otherTokens.keySet().removeIf(ids::contains);
-        otherKeys.values().removeIf(key -> ids.contains(key.accountId()));
+        List<ApiKey> removed = ids.stream().flatMap(id -> keysOf(id).stream()).toList();
+        removed.forEach(key -> otherKeys.remove(key.hash()));
         return new AccountRegistry(
                 access,
                 otherAccounts,
                 otherKeys,
                 new DailyUsage(dayUsage.day(), otherTokens),
                 invitations,
-                moderation);
+                moderation,
+                index.replaceAccounts(present(accounts, ids.stream()), List.of())
+                        .replaceKeys(removed, List.of()));
     }
 
     /** Returns a copy with other measures against abuse. */
     public AccountRegistry with(Moderation other) {
-        return new AccountRegistry(access, accounts, keys, dayUsage, invitations, other);
+        return new AccountRegistry(access, accounts, keys, dayUsage, invitations, other, index);
+    }
+
+    private static <V> List<V> present(SortedMap<String, V> map, Stream<String> keys) {
+        return keys.flatMap(key -> Stream.ofNullable(map.get(key))).toList();
     }
 }

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.command.Command.SignUp;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.AccountIndex;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.GuestDetails;
@@ -42,7 +43,7 @@ public final class SignupRules {
     static final int MAX_ACCOUNTS_FOR_GUESTS = AccountRules.MAX_ACCOUNTS / 2;
 
     private static final Pattern NAME = Pattern.compile("(?=.*[a-z])[a-z0-9][a-z0-9._@-]{0,39}");
-    private static final String SEPARATORS = "._-";
+
     private static final List<String> RESERVED =
             List.of(Account.COMMONS, "anonymous", "operatorofthehost");
 
@@ -235,9 +236,11 @@ public final class SignupRules {
         if (!guest) {
             return AccountRules.isFull(state);
         }
+        int accounts = state.accounts().accounts().size();
         return state.cluster().managesGuests()
-                ? AccountRules.countGuests(state.accounts()) >= GuestRules.MAX_GUESTS
-                : state.accounts().accounts().size() >= MAX_ACCOUNTS_FOR_GUESTS;
+                ? accounts >= GuestRules.MAX_GUESTS
+                        && AccountRules.countGuests(state.accounts()) >= GuestRules.MAX_GUESTS
+                : accounts >= MAX_ACCOUNTS_FOR_GUESTS;
     }
 
     /** Returns why a sign-up would be refused. Also called before the command is proposed. */
@@ -291,41 +294,19 @@ public final class SignupRules {
      * deleted guest's that a key's {@code served_by} still trusts.
      */
     private static boolean isTaken(PoolState state, String name, boolean operator) {
+        AccountIndex index = state.accounts().index();
         if (state.cluster().managesGuests()
-                && (GuestRules.isGeneratedId(name)
-                        || state.accounts().keys().values().stream()
-                                .anyMatch(
-                                        key -> key.isActive() && key.servedBy().contains(name)))) {
+                && (GuestRules.isGeneratedId(name) || index.isTrustedByKey(name))) {
             return true;
         }
-        return Stream.of(
-                        RESERVED.stream(),
-                        operator ? Stream.<String>empty() : STAFF.stream(),
-                        state.accounts().accounts().values().stream().map(Account::name),
-                        state.ledger().accounts().keySet().stream(),
-                        state.workers().values().stream().map(WorkerRecord::owner))
-                .flatMap(names -> names)
-                .anyMatch(existing -> isSameName(existing, name));
-    }
-
-    /** Names that differ only in case and separators count as the same. */
-    private static boolean isSameName(String one, String other) {
-        int i = nextLetter(one, 0);
-        int k = nextLetter(other, 0);
-        while (i < one.length()
-                && k < other.length()
-                && Character.toLowerCase(one.charAt(i)) == Character.toLowerCase(other.charAt(k))) {
-            i = nextLetter(one, i + 1);
-            k = nextLetter(other, k + 1);
-        }
-        return i == one.length() && k == other.length();
-    }
-
-    private static int nextLetter(String name, int from) {
-        int index = from;
-        while (index < name.length() && SEPARATORS.indexOf(name.charAt(index)) >= 0) {
-            index++;
-        }
-        return index;
+        return index.hasSimilarName(name)
+                || Stream.of(
+                                RESERVED.stream(),
+                                operator ? Stream.<String>empty() : STAFF.stream(),
+                                state.ledger().accounts().keySet().stream(),
+                                state.workers().values().stream().map(WorkerRecord::owner))
+                        .flatMap(names -> names)
+                        .map(AccountIndex::fold)
+                        .anyMatch(AccountIndex.fold(name)::equals);
     }
 }
