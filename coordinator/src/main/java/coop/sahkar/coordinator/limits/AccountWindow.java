@@ -2,8 +2,10 @@ package coop.sahkar.coordinator.limits;
 
 import coop.sahkar.governance.Tier;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.SequencedMap;
+import org.jspecify.annotations.Nullable;
 
 /** The rate limit counters of one account. Not thread-safe. */
 final class AccountWindow {
@@ -23,9 +25,9 @@ final class AccountWindow {
     private static final int MAX_OVERDUE = 64;
 
     private record Reservation(QuotaRequest request, long tokens, long atMillis) {
-        boolean isExpired(long nowMillis) {
-            return nowMillis - atMillis
-                    >= (request.slot() ? QuotaRequest.SLOT_LEASE_MILLIS : RESERVATION_TTL_MILLIS);
+        long expiryMillis() {
+            return atMillis
+                    + (request.slot() ? QuotaRequest.SLOT_LEASE_MILLIS : RESERVATION_TTL_MILLIS);
         }
     }
 
@@ -36,6 +38,12 @@ final class AccountWindow {
 
     /** Today's expired reservations, oldest first; their tokens still count. */
     private final SequencedMap<String, Reservation> overdue = new LinkedHashMap<>();
+
+    /** The sum over the reservations, of which the guests' shared window has thousands. */
+    private long reservedTokens;
+
+    /** No reservation expires before this time. */
+    private long nextExpiryMillis = Long.MAX_VALUE;
 
     private long day;
     private long dayTokens;
@@ -50,7 +58,7 @@ final class AccountWindow {
      */
     void raiseDayUsageTo(long tokens, ClockReading now) {
         expire(now);
-        dayTokens = Math.max(dayTokens, tokens + reservedTokens());
+        dayTokens = Math.max(dayTokens, tokens + reservedTokens);
     }
 
     /** Reserves the request's quota against all limits, or nothing if any limit is exceeded. */
@@ -123,13 +131,17 @@ final class AccountWindow {
         }
         tokens.add(request.tokens(), now.millis());
         dayTokens += request.tokens();
-        reservations.put(request.id(), new Reservation(request, request.tokens(), now.millis()));
+        Reservation reservation = new Reservation(request, request.tokens(), now.millis());
+        release(request.id());
+        reservations.put(request.id(), reservation);
+        reservedTokens += reservation.tokens();
+        nextExpiryMillis = Math.min(nextExpiryMillis, reservation.expiryMillis());
     }
 
     /** Replaces the reserved amount with the actual usage. */
     void settle(Settlement settlement, ClockReading now) {
         expire(now);
-        Reservation reservation = reservations.remove(settlement.id());
+        Reservation reservation = release(settlement.id());
         if (reservation == null) {
             reservation = overdue.remove(settlement.id());
         }
@@ -170,7 +182,7 @@ final class AccountWindow {
     /** Returns today's tokens, excluding those reserved for generations in progress. */
     long tokensToday(ClockReading now) {
         expire(now);
-        return Math.max(0, dayTokens - reservedTokens());
+        return Math.max(0, dayTokens - reservedTokens);
     }
 
     /** True if there is no usage to remember, so that the window can be evicted. */
@@ -243,24 +255,34 @@ final class AccountWindow {
         return new Budget(limit, remaining, window.millisUntilAtMost(0, now.millis()));
     }
 
-    private long reservedTokens() {
-        return reservations.values().stream().mapToLong(Reservation::tokens).sum();
+    private @Nullable Reservation release(String requestId) {
+        Reservation reservation = reservations.remove(requestId);
+        reservedTokens -= reservation == null ? 0 : reservation.tokens();
+        return reservation;
     }
 
     private void expire(ClockReading now) {
         if (now.day() > day) { // Setting the clock back does not start a new day.
             day = now.day();
-            dayTokens = reservedTokens();
+            dayTokens = reservedTokens;
             overdue.clear();
         }
-        for (Reservation reservation : reservations.values()) {
-            if (reservation.isExpired(now.millis()) && !reservation.request().slot()) {
+        if (now.millis() < nextExpiryMillis) {
+            return;
+        }
+        nextExpiryMillis = Long.MAX_VALUE;
+        for (Reservation reservation : List.copyOf(reservations.values())) {
+            if (now.millis() < reservation.expiryMillis()) {
+                nextExpiryMillis = Math.min(nextExpiryMillis, reservation.expiryMillis());
+                continue;
+            }
+            release(reservation.request().id());
+            if (!reservation.request().slot()) {
                 overdue.put(reservation.request().id(), reservation);
             }
         }
         while (overdue.size() > MAX_OVERDUE) {
             overdue.pollFirstEntry();
         }
-        reservations.values().removeIf(r -> r.isExpired(now.millis()));
     }
 }

@@ -6,7 +6,10 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
+import java.util.BitSet;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.SortedMap;
 import java.util.stream.IntStream;
 
@@ -62,15 +65,17 @@ public record Readiness(boolean ready, int holders, List<Span> missing, MarkedTe
     }
 
     private static int minReplicas(int blocks, List<StageOffer> offers) {
-        return IntStream.range(0, blocks).map(block -> replicaCount(block, offers)).min().orElse(0);
-    }
-
-    private static int replicaCount(int block, List<StageOffer> offers) {
-        return (int)
-                offers.stream()
-                        .filter(offer -> offer.span().contains(block))
-                        .map(StageOffer::workerId)
-                        .distinct()
-                        .count();
+        Map<String, BitSet> layersByWorker = new HashMap<>();
+        for (StageOffer offer : offers) {
+            layersByWorker
+                    .computeIfAbsent(offer.workerId(), _ -> new BitSet())
+                    .set(offer.span().first(), offer.span().end());
+        }
+        int[] replicas = new int[blocks];
+        layersByWorker
+                .values()
+                .forEach(layers ->
+                        layers.get(0, blocks).stream().forEach(layer -> replicas[layer]++));
+        return IntStream.of(replicas).min().orElse(0);
     }
 }

@@ -77,13 +77,32 @@ public final class AdmissionController {
      *
      * @param sinceMillis when it began to wait, or was admitted
      * @param preempted whether it is a response that waits to continue
+     * @param lane requests that wait for a few accounts' workers must not block the rest of the
+     *     model's requests, nor guests' those of members
      */
     private record Entry(
             Applicant applicant,
             Flow flow,
             RouteQuery request,
             long sinceMillis,
-            boolean preempted) {
+            boolean preempted,
+            String lane) {
+
+        Entry(
+                Applicant applicant,
+                Flow flow,
+                RouteQuery request,
+                long sinceMillis,
+                boolean preempted) {
+            this(
+                    applicant,
+                    flow,
+                    request,
+                    sinceMillis,
+                    preempted,
+                    laneOf(request, flow.guest(), request.servedBy()));
+        }
+
         Entry(Applicant applicant, Flow flow, RouteQuery request, long sinceMillis) {
             this(applicant, flow, request, sinceMillis, false);
         }
@@ -97,15 +116,7 @@ public final class AdmissionController {
             return new Waiter<>(this, flow, lane(), sinceMillis);
         }
 
-        /**
-         * Requests that wait for a few accounts' workers must not block the rest of the model's
-         * requests, nor guests' those of members.
-         */
-        String lane() {
-            return lane(flow.guest(), request.servedBy());
-        }
-
-        private String lane(boolean guest, List<String> servedBy) {
+        private static String laneOf(RouteQuery request, boolean guest, List<String> servedBy) {
             return request.model() + servedBy + (guest ? " guests" : "");
         }
 
@@ -118,7 +129,7 @@ public final class AdmissionController {
                     ? List.of(lane())
                     : Stream.concat(
                                     Stream.of(lane()),
-                                    ANY_ACCOUNT.stream().map(list -> lane(true, list)))
+                                    ANY_ACCOUNT.stream().map(list -> laneOf(request, true, list)))
                             .toList();
         }
     }
@@ -161,7 +172,7 @@ public final class AdmissionController {
             Map<String, Problem> full = othersWaiting ? Map.of() : admitWaiting(replies);
             if (!admitted.containsKey(applicant)
                     && (closed || queue.isOverLimit(flow, pool.maxWaitingGenerations()))) {
-                queue.removeIf(waiter -> waiter.item().equals(entry));
+                queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
                 replies.add(new Reply(applicant, reject(full.get(entry.lane()))));
             }
             schedulePoll();

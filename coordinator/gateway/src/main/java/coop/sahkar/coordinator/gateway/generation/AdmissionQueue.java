@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.governance.ApiKey;
@@ -57,6 +59,10 @@ final class AdmissionQueue<T> {
     private final SortedMap<String, AccountQueue<T>> byAccount = new TreeMap<>();
     private final Schedule<T> members = new Schedule<>();
     private final Schedule<T> guests = new Schedule<>();
+
+    /** The lane of each queued request. */
+    private final Multiset<String> lanes = HashMultiset.create();
+
     private final Deque<Long> servedMillis = new ArrayDeque<>();
 
     /** The members' pass at the guests' last turn, or when they began to wait. */
@@ -66,7 +72,6 @@ final class AdmissionQueue<T> {
     private long guestsArrival;
 
     private long arrivals;
-    private int size;
 
     /**
      * The requests of one account that are served in arrival order.
@@ -179,7 +184,7 @@ final class AdmissionQueue<T> {
     /** Queues a request after the others of its flow. */
     void add(Waiter<T> waiter) {
         queueFor(waiter.flow()).add(waiter);
-        size++;
+        lanes.add(waiter.lane());
     }
 
     /**
@@ -187,7 +192,7 @@ final class AdmissionQueue<T> {
      */
     void addFirst(Waiter<T> waiter) {
         queueFor(waiter.flow()).addFirst(waiter);
-        size++;
+        lanes.add(waiter.lane());
     }
 
     private AccountQueue<T> queueFor(Flow flow) {
@@ -247,7 +252,7 @@ final class AdmissionQueue<T> {
         AccountQueue<T> own = byAccount.get(flow.account());
         int counted =
                 flow.guest()
-                        ? size
+                        ? size()
                         : members.byPass.stream().mapToInt(queue -> queue.requests.size()).sum();
         return counted > maxSize
                 || (own != null
@@ -262,18 +267,30 @@ final class AdmissionQueue<T> {
      * @param fullLanes the lanes to skip because they have no capacity
      */
     Optional<Waiter<T>> next(Set<String> fullLanes) {
-        return inOrder().stream()
-                .flatMap(AccountQueue::waiters)
-                .filter(waiter -> !fullLanes.contains(waiter.lane()))
-                .findFirst();
+        return fullLanes.containsAll(lanes.elementSet())
+                ? Optional.empty()
+                : find(lane -> !fullLanes.contains(lane), 1).stream().findFirst();
     }
 
     /** Returns the requests of a lane, by account in queue order. */
     List<Waiter<T>> inLane(String lane) {
-        return inOrder().stream()
-                .flatMap(AccountQueue::waiters)
-                .filter(waiter -> waiter.lane().equals(lane))
-                .toList();
+        return find(lane::equals, lanes.count(lane));
+    }
+
+    /** Returns the first {@code count} requests of some lanes. */
+    private List<Waiter<T>> find(Predicate<String> lanesWanted, int count) {
+        List<Waiter<T>> found = new ArrayList<>(count);
+        for (AccountQueue<T> queue : inOrder()) {
+            for (Tagged<T> queued : queue.requests) {
+                if (found.size() == count) {
+                    return found;
+                }
+                if (lanesWanted.test(queued.waiter().lane())) {
+                    found.add(queued.waiter());
+                }
+            }
+        }
+        return found;
     }
 
     /** Removes an admitted request and advances its account's pass. */
@@ -282,7 +299,7 @@ final class AdmissionQueue<T> {
         if (queue == null || !queue.markServed(waiter)) {
             throw new IllegalStateException("the served request is not in the queue");
         }
-        size--;
+        lanes.remove(waiter.lane());
         queue.schedule.servedPass = Math.max(queue.schedule.servedPass, queue.pass);
         if (queue.schedule == guests) {
             members.servedPass = Math.max(members.servedPass, guestsStart + queue.stride);
@@ -302,22 +319,22 @@ final class AdmissionQueue<T> {
     List<Waiter<T>> removeIf(Predicate<Waiter<T>> filter) {
         List<Waiter<T>> removed = new ArrayList<>();
         for (AccountQueue<T> queue : inOrder()) {
-            queue.waiters().filter(filter).forEach(removed::add);
-            queue.requests.removeIf(queued -> filter.test(queued.waiter()));
+            queue.requests.removeIf(
+                    queued -> filter.test(queued.waiter()) && removed.add(queued.waiter()));
             if (queue.requests.isEmpty()) {
                 remove(queue);
             }
         }
-        size -= removed.size();
+        removed.forEach(waiter -> lanes.remove(waiter.lane()));
         return removed;
     }
 
     boolean hasWaiters(String lane) {
-        return !inLane(lane).isEmpty();
+        return lanes.contains(lane);
     }
 
     int size() {
-        return size;
+        return lanes.size();
     }
 
     /**
@@ -342,7 +359,7 @@ final class AdmissionQueue<T> {
      */
     private int countAhead(AccountQueue<T> own, int rounds) {
         int ahead = 0;
-        int guestTurns = own.schedule == guests ? size : rounds + 1;
+        int guestTurns = own.schedule == guests ? size() : rounds + 1;
         boolean earlier = true;
         for (AccountQueue<T> queue : inOrder()) {
             int requests = Math.min(queue.requests.size(), earlier ? rounds + 1 : rounds);
@@ -368,6 +385,7 @@ final class AdmissionQueue<T> {
             return (int) MIN_RETRY_MILLIS;
         }
         long millisPerRequest = (nowMillis - servedMillis.getFirst()) / servedMillis.size();
-        return (int) Math.clamp((size + 1) * millisPerRequest, MIN_RETRY_MILLIS, MAX_RETRY_MILLIS);
+        return (int)
+                Math.clamp((size() + 1) * millisPerRequest, MIN_RETRY_MILLIS, MAX_RETRY_MILLIS);
     }
 }

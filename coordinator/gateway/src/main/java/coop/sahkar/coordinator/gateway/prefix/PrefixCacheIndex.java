@@ -1,6 +1,10 @@
 package coop.sahkar.coordinator.gateway.prefix;
 
+import com.google.common.collect.Comparators;
 import com.google.common.collect.ComparisonChain;
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Maps;
+import com.google.common.collect.Multiset;
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.routing.PreferredStage;
@@ -13,7 +17,6 @@ import coop.sahkar.proto.v1.PrefixIndexUpdate;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.SecureRandom;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -25,6 +28,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +52,9 @@ public final class PrefixCacheIndex {
     /** A restored session may have used this many epochs since it was saved. */
     private static final int UNSAVED_EPOCHS = 1024;
 
+    /** A full index evicts one in this many entries at once, since finding them reads all. */
+    private static final int EVICTION_DIVISOR = 128;
+
     private static final int KEY_BYTES = 32;
 
     private final int maxEntries;
@@ -58,10 +65,10 @@ public final class PrefixCacheIndex {
     private long version = 1;
 
     /** The idle sessions, by the hash that their next turn looks up. */
-    private final Map<ByteBuffer, Entry> chats = new LinkedHashMap<>();
+    private final Entries<ByteBuffer> chats = new Entries<>();
 
     /** The idle and running sessions whose prefix another session may copy, oldest first. */
-    private final Map<SessionId, Entry> sharedPrefixes = new LinkedHashMap<>();
+    private final Entries<SessionId> sharedPrefixes = new Entries<>();
 
     /**
      * By cache scope, the workers that have computed for it, also before a repair. Least recent
@@ -142,13 +149,50 @@ public final class PrefixCacheIndex {
             int ttlMillis,
             boolean own,
             long version) {
-        boolean isExpired(long nowMillis) {
-            return nowMillis - usedAtMillis >= ttlMillis;
+        long expiryMillis() {
+            return usedAtMillis + ttlMillis;
         }
 
         double value(long nowMillis) {
             return (1.0 + cached.tokens())
                     / (HALF_VALUE_MILLIS + Math.max(0, nowMillis - usedAtMillis));
+        }
+    }
+
+    /** Entries in the order of their last use. Most requests need no pass over them. */
+    private static final class Entries<K> {
+        private final Map<K, Entry> byKey = new LinkedHashMap<>();
+        private final Multiset<String> owners = HashMultiset.create();
+
+        /** No entry expires before this time. */
+        private long nextExpiryMillis = Long.MAX_VALUE;
+
+        void add(K key, Entry entry) {
+            byKey.put(key, entry);
+            owners.add(entry.owner());
+            nextExpiryMillis = Math.min(nextExpiryMillis, entry.expiryMillis());
+        }
+
+        void remove(K key) {
+            Entry removed = byKey.remove(key);
+            if (removed != null) {
+                owners.remove(removed.owner());
+            }
+        }
+
+        void removeIf(Predicate<Entry> filter) {
+            List.copyOf(Maps.filterValues(byKey, filter::test).keySet()).forEach(this::remove);
+        }
+
+        void evictExpired(long nowMillis) {
+            if (nowMillis >= nextExpiryMillis) {
+                removeIf(entry -> nowMillis >= entry.expiryMillis());
+                nextExpiryMillis =
+                        byKey.values().stream()
+                                .mapToLong(Entry::expiryMillis)
+                                .min()
+                                .orElse(Long.MAX_VALUE);
+            }
         }
     }
 
@@ -184,12 +228,12 @@ public final class PrefixCacheIndex {
         NavigableMap<Long, Runnable> changes = new TreeMap<>();
         discardedScopes.forEach(
                 (scope, added) -> changes.put(added, () -> update.addDiscardedScopes(scope)));
-        sharedPrefixes.values().stream()
+        sharedPrefixes.byKey.values().stream()
                 .filter(entry -> entry.version() > since)
                 .forEach(entry ->
                         changes.put(
                                 entry.version(), () -> update.addEntries(toWire(entry, offset))));
-        chats.forEach((hash, entry) -> {
+        chats.byKey.forEach((hash, entry) -> {
             if (entry.version() > since) {
                 changes.put(
                         entry.version(),
@@ -259,7 +303,7 @@ public final class PrefixCacheIndex {
             if (wire.getChatHash().isEmpty()) {
                 put(sharedPrefixes, session, entry);
             } else {
-                chats.values().removeIf(turn -> turn.cached().route().session().equals(session));
+                chats.removeIf(turn -> turn.cached().route().session().equals(session));
                 put(chats, wire.getChatHash().asReadOnlyByteBuffer(), entry);
             }
         }
@@ -273,7 +317,7 @@ public final class PrefixCacheIndex {
     synchronized @Nullable Claim find(PrefixHasher hasher, SharedPrefix request, long nowMillis) {
         evictExpired(nowMillis);
         for (ByteBuffer hash : hasher.prefixHashes()) {
-            Entry entry = chats.get(hash);
+            Entry entry = chats.byKey.get(hash);
             if (entry != null && entry.cached().request().hasSameSettings(request)) {
                 return new Claim(hash, entry.cached(), entry.own());
             }
@@ -298,7 +342,7 @@ public final class PrefixCacheIndex {
 
     /** Returns the number of an account's cached chats. */
     synchronized int count(String owner) {
-        return (int) chats.values().stream().filter(entry -> entry.owner().equals(owner)).count();
+        return chats.owners.count(owner);
     }
 
     /** Records that a session runs, or is cached, so that others can copy its prefix. */
@@ -328,7 +372,7 @@ public final class PrefixCacheIndex {
         evictExpired(nowMillis);
         CachedSession best = null;
         int bestBytes = SharedPrefix.SHORT_BYTES;
-        for (Entry entry : sharedPrefixes.values()) {
+        for (Entry entry : sharedPrefixes.byKey.values()) {
             int common = request.commonBytes(entry.cached().request());
             if (common >= bestBytes) {
                 best = entry.cached();
@@ -338,19 +382,26 @@ public final class PrefixCacheIndex {
         return best;
     }
 
-    private <K> void put(Map<K, Entry> map, K key, Entry entry) {
+    private <K> void put(Entries<K> entries, K key, Entry entry) {
         if (discardedScopes.containsKey(entry.cached().route().account())) {
             return;
         }
         long nowMillis = entry.usedAtMillis();
         evictExpired(nowMillis);
-        map.remove(key);
-        if (map.size() >= maxEntries) {
+        entries.remove(key);
+        if (entries.byKey.size() >= maxEntries) {
             Comparator<Entry> byValue = Comparator.comparingDouble(old -> old.value(nowMillis));
-            map.remove(
-                    Collections.min(map.entrySet(), Map.Entry.comparingByValue(byValue)).getKey());
+            entries.byKey.entrySet().stream()
+                    .collect(
+                            Comparators.least(
+                                    Math.ceilDiv(maxEntries, EVICTION_DIVISOR),
+                                    Map.Entry.<K, Entry>comparingByValue(byValue)))
+                    .stream()
+                    .map(Map.Entry::getKey)
+                    .toList()
+                    .forEach(entries::remove);
         }
-        map.put(key, entry);
+        entries.add(key, entry);
     }
 
     /**
@@ -370,8 +421,8 @@ public final class PrefixCacheIndex {
         if (discardedScopes.size() > SCOPES_PER_ENTRY * maxEntries) {
             discardedScopes.pollFirstEntry();
         }
-        for (Map<?, Entry> entries : List.of(chats, sharedPrefixes)) {
-            entries.values().removeIf(entry -> entry.cached().route().account().equals(scope));
+        for (Entries<?> entries : List.of(chats, sharedPrefixes)) {
+            entries.removeIf(entry -> entry.cached().route().account().equals(scope));
         }
     }
 
@@ -386,11 +437,11 @@ public final class PrefixCacheIndex {
 
     /** The number of chats remembered. */
     synchronized int size() {
-        return chats.size();
+        return chats.byKey.size();
     }
 
     private void evictExpired(long nowMillis) {
-        chats.values().removeIf(entry -> entry.isExpired(nowMillis));
-        sharedPrefixes.values().removeIf(entry -> entry.isExpired(nowMillis));
+        chats.evictExpired(nowMillis);
+        sharedPrefixes.evictExpired(nowMillis);
     }
 }
