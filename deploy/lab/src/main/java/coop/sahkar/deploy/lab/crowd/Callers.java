@@ -43,6 +43,9 @@ final class Callers implements AutoCloseable {
     private final Multiset<String> failures = ConcurrentHashMultiset.create();
     private int sent;
 
+    /** Not derived from {@link #sent}, which also counts guests' requests and would skip keys. */
+    private int memberTurn;
+
     Callers(List<String> coordinators, Transport transport) throws GeneralSecurityException {
         SSLContext tls = SSLContext.getInstance("TLS");
         tls.init(
@@ -122,7 +125,7 @@ final class Callers implements AutoCloseable {
 
     private HttpRequest.Builder next(String path) {
         sent++;
-        return request(sent % coordinators.size(), path, keys.get(sent % keys.size()));
+        return request(sent % coordinators.size(), path, keys.get(++memberTurn % keys.size()));
     }
 
     private HttpRequest.Builder request(int coordinator, String path, String key) {

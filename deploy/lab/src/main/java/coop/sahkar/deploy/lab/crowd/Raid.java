@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.crowd;
 import com.google.common.collect.Iterables;
 import com.google.common.math.Quantiles;
 import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.simulate.SimulatedModels;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.IdentityException;
@@ -40,7 +41,11 @@ final class Raid {
     private static final int MEMBERS_ONLY_DIVISOR = 3;
 
     private static final int MAX_REPORTS = 10;
-    private static final int MAX_WARM_UP_ROUNDS = 30;
+
+    /** The JIT compiler optimizes a request's code only after about 10,000 requests. */
+    private static final int MIN_WARM_UP_ROUNDS = 8;
+
+    private static final int MAX_WARM_UP_ROUNDS = 60;
     private static final String CHAT = "/v1/chat/completions";
 
     private final Time time = Time.system();
@@ -84,8 +89,8 @@ final class Raid {
                         false); // the coordinator compiles its code and connects to the heads
         figures.put("quiet_median_wait_millis", medianWaitMillis(false));
         join();
-        progress.accept("measuring the members' wait during the raid");
         warmUp();
+        progress.accept("measuring the members' wait during the raid");
         figures.put("raid_median_wait_millis", medianWaitMillis(true));
         figures.put("guest_requests", guestRequests);
         countResponses();
@@ -127,13 +132,22 @@ final class Raid {
         figures.put("guest_workers", workers);
     }
 
-    /** Routes avoid a guest's shard until a witness has checked it, which may take a while. */
+    /**
+     * Raids until the coordinator's code is compiled, as on a server that has run for a while, and
+     * until a guest's shard has served. Routes avoid it until a witness has checked it.
+     */
     private void warmUp() throws InterruptedException {
-        for (int round = 0;
-                round < MAX_WARM_UP_ROUNDS && served.stream().noneMatch(Served::isAltered);
-                round++) {
-            var _ = medianWaitMillis(true);
+        for (int round = 1; round <= MAX_WARM_UP_ROUNDS; round++) {
+            double millis = medianWaitMillis(true);
+            figures.putIfAbsent("cold_raid_median_wait_millis", millis);
+            progress.accept("warm-up round %d: %.0f ms".formatted(round, millis));
+            if (round >= MIN_WARM_UP_ROUNDS && served.stream().anyMatch(Served::isAltered)) {
+                return;
+            }
         }
+        throw new BenchException(
+                "No guest's worker served in %d rounds; give more --seconds."
+                        .formatted(MAX_WARM_UP_ROUNDS));
     }
 
     private long servingGuests() {
