@@ -224,6 +224,7 @@ final class WitnessSelector {
         ModelRecord model = state.models().get(layers.modelId());
         return record != null
                 && model != null
+                && worker.presence.traits().models().allows(layers.modelId())
                 && record.release().atLeast(model.manifest().oldestRelease())
                 && bytes(layers)
                         <= Math.min(

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.liveness;
 
 import com.google.common.collect.Sets;
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.proto.Capability;
 import java.util.Set;
 
@@ -11,13 +12,15 @@ import java.util.Set;
  * @param stopsSoon whether the hours that its donor has set end soon enough to prepare for it
  * @param unloadIdleSeconds how long its donor lets an idle model hold memory; 0 for no limit
  * @param stayMillis about the mean length of its connections; see {@link AvailabilityHistory}
+ * @param models the models that its donor allows
  */
 public record WorkerTraits(
         Set<Capability> capabilities,
         Set<String> architectures,
         boolean stopsSoon,
         int unloadIdleSeconds,
-        long stayMillis) {
+        long stayMillis,
+        ModelFilter models) {
 
     /** The stay of a worker that has hardly ever left. */
     public static final long UNLIMITED_STAY = Long.MAX_VALUE;
@@ -41,7 +44,13 @@ public record WorkerTraits(
             Set<String> architectures,
             boolean stopsSoon,
             int unloadIdleSeconds) {
-        this(capabilities, architectures, stopsSoon, unloadIdleSeconds, UNLIMITED_STAY);
+        this(
+                capabilities,
+                architectures,
+                stopsSoon,
+                unloadIdleSeconds,
+                UNLIMITED_STAY,
+                ModelFilter.ALL);
     }
 
     /** Returns the traits of a worker without a schedule or a list of architectures. */
@@ -55,11 +64,22 @@ public record WorkerTraits(
 
     public WorkerTraits withSchedule(boolean newStopsSoon, int newUnloadIdleSeconds) {
         return new WorkerTraits(
-                capabilities, architectures, newStopsSoon, newUnloadIdleSeconds, stayMillis);
+                capabilities,
+                architectures,
+                newStopsSoon,
+                newUnloadIdleSeconds,
+                stayMillis,
+                models);
     }
 
     public WorkerTraits withStay(long millis) {
-        return new WorkerTraits(capabilities, architectures, stopsSoon, unloadIdleSeconds, millis);
+        return new WorkerTraits(
+                capabilities, architectures, stopsSoon, unloadIdleSeconds, millis, models);
+    }
+
+    public WorkerTraits withModels(ModelFilter filter) {
+        return new WorkerTraits(
+                capabilities, architectures, stopsSoon, unloadIdleSeconds, stayMillis, filter);
     }
 
     /** True if its connections last long enough for a stage of a primary chain. */

@@ -33,6 +33,7 @@ final class PrimaryChains {
     private final PlanInput input;
     private final List<WorkerAllocation> workers;
     private final ActiveShards active;
+    private final boolean hasModelFilters;
 
     /** The workers that can load a model, by what a model demands of them. */
     private final Map<List<Object>, Candidates> capable = new LinkedHashMap<>();
@@ -47,6 +48,8 @@ final class PrimaryChains {
         this.input = input;
         this.workers = workers;
         this.active = active;
+        this.hasModelFilters =
+                workers.stream().anyMatch(worker -> !worker.spec().traits().models().allowsAll());
     }
 
     /** Chooses the primary chain among a model's shards, if possible one that serves images. */
@@ -427,7 +430,8 @@ final class PrimaryChains {
         boolean ownList =
                 spec.footprint().profile().encoder()
                         || spec.oldestRelease().atLeast(LlamaRelease.V0_9)
-                        || rules.needsImages();
+                        || rules.needsImages()
+                        || hasModelFilters;
         Predicate<WorkerAllocation> usable =
                 worker ->
                         worker.canLoad(spec)

@@ -36,6 +36,22 @@ public final class ShortfallMessages {
             return "%s waits for workers: none is online. Start one with \"sahkar worker\", or invite donors with \"sahkar invite\"."
                     .formatted(model.name());
         }
+        List<WorkerAllocation> willing =
+                workers.stream().filter(worker -> worker.isAllowed(model)).toList();
+        if (willing.isEmpty()) {
+            return "%s waits for workers: no online worker's donor allows it. Ask donors to change \"sahkar limits --models\" or \"--refuse-models\"."
+                    .formatted(model.name());
+        }
+        int refusing = workers.size() - willing.size();
+        return explainAmong(draft, willing)
+                + (refusing == 0
+                        ? ""
+                        : " Donors do not allow it on %d of the %d online workers."
+                                .formatted(refusing, workers.size()));
+    }
+
+    private static String explainAmong(ModelAllocation draft, List<WorkerAllocation> workers) {
+        PlanModel model = draft.spec();
         List<WorkerAllocation> capable =
                 workers.stream().filter(worker -> worker.canLoad(model)).toList();
         boolean encoder = model.footprint().profile().encoder();

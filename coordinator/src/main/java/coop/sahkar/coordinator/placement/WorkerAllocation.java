@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.coordinator.cost.Hardware;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -36,6 +37,11 @@ final class WorkerAllocation {
 
     private final List<PlannedShard> shards = new ArrayList<>(2);
     private final Map<String, SortedSet<Span>> versions = new TreeMap<>();
+    private final ModelFilter filter;
+
+    /** By model id; a search asks for each span that it tries. */
+    private final Map<String, Boolean> allowed = new TreeMap<>();
+
     private long freeBytes;
     private @Nullable Map<String, SortedSet<Span>> stored;
 
@@ -53,6 +59,7 @@ final class WorkerAllocation {
         this.assigned = assigned;
         this.spareDiskBytes = spareDiskBytes;
         this.hardware = worker.hardware();
+        this.filter = worker.traits().models();
         this.freeBytes = worker.lentBytes();
     }
 
@@ -133,8 +140,17 @@ final class WorkerAllocation {
         return shardCount;
     }
 
-    /** True if its llama.cpp and its release of Sahkar are new enough for the model. */
+    /** True if its donor allows the model, and it can run it. */
     boolean canLoad(PlanModel model) {
+        return isAllowed(model) && canRun(model);
+    }
+
+    boolean isAllowed(PlanModel model) {
+        return filter.allowsAll() || allowed.computeIfAbsent(model.id(), filter::allows);
+    }
+
+    /** True if its llama.cpp and its release of Sahkar are new enough for the model. */
+    private boolean canRun(PlanModel model) {
         boolean encoder = model.footprint().profile().encoder();
         if (encoder || model.oldestRelease().atLeast(LlamaRelease.V0_9)) {
             // A new leader knows a worker's shards before it knows its traits.

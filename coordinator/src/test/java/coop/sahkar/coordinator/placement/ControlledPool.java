@@ -110,7 +110,10 @@ final class ControlledPool {
         }
 
         private void advance() {
-            List<AssignedShard> assigned = placement.of(id);
+            List<AssignedShard> assigned =
+                    placement.of(id).stream()
+                            .filter(shard -> traits.models().allows(shard.modelId()))
+                            .toList();
             shards.keySet().retainAll(assigned);
             List<HeldShard> wanted = new ArrayList<>();
             for (AssignedShard shard : assigned) {

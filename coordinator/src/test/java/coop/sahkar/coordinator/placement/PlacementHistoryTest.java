@@ -4,6 +4,7 @@ import static coop.sahkar.coordinator.placement.ControlledPool.GB;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.common.collect.Maps;
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
@@ -25,6 +26,7 @@ import java.util.TreeMap;
 import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -91,6 +93,16 @@ class PlacementHistoryTest {
     void guestsChangeNothingForMembers(int seed) {
         for (int i = 0; i < GUEST_HISTORIES_PER_SEED; i++) {
             runWithAndWithoutGuests((long) seed * GUEST_HISTORIES_PER_SEED + i);
+        }
+    }
+
+    /** Donors change their choice of models between any two events. */
+    @SeededTest(fixed = 4, campaign = 400)
+    void noWorkerGetsAModelThatItsDonorRefuses(int seed) {
+        for (int i = 0; i < GUEST_HISTORIES_PER_SEED; i++) {
+            long number = (long) seed * GUEST_HISTORIES_PER_SEED + i;
+            History history = new History(number);
+            traced(number, history, () -> history.runWithRefusals(new SplittableRandom(~number)));
         }
     }
 
@@ -180,6 +192,49 @@ class PlacementHistoryTest {
             pool.tick((int) (AbsenceGrace.MAX_MILLIS / 1000));
             checkSettles();
             checkMembersServeWhatTheyCanHold();
+        }
+
+        void runWithRefusals(SplittableRandom choices) {
+            start();
+            runEvents(seconds -> {
+                if (choices.nextInt(3) == 0) {
+                    Machine machine = pick(pool.members(), choices);
+                    List<String> model = List.of(pick(pool.models.keySet(), choices));
+                    machine.traits =
+                            machine.traits.withModels(
+                                    pick(
+                                            List.of(
+                                                    ModelFilter.ALL,
+                                                    new ModelFilter(model, List.of()),
+                                                    new ModelFilter(List.of(), model)),
+                                            choices));
+                    pool.trace.add(List.of(machine.id, machine.traits.models()));
+                }
+                checkMoves(pool.tick(seconds));
+                checkNoneIsRefused();
+            });
+            calmAll();
+            checkSettles();
+            checkNoneIsRefused();
+        }
+
+        private void checkNoneIsRefused() {
+            for (Machine machine : pool.members()) {
+                if (machine.state == State.CONNECTED) {
+                    assertThat(
+                                    Stream.concat(
+                                            pool.placement.of(machine.id).stream()
+                                                    .map(AssignedShard::modelId),
+                                            pool
+                                                    .controller
+                                                    .prefetches()
+                                                    .getOrDefault(machine.id, List.of())
+                                                    .stream()
+                                                    .map(HeldShard::modelId)))
+                            .as("the models of %s", machine.id)
+                            .allMatch(machine.traits.models()::allows);
+                }
+            }
         }
 
         private void checkMembersServeWhatTheyCanHold() {

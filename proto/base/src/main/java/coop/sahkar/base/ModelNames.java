@@ -29,7 +29,8 @@ public final class ModelNames {
 
     /** Returns the name part of a model id. */
     public static String of(String modelId) {
-        return modelId.replaceFirst("@.*", "");
+        int at = modelId.indexOf('@');
+        return at < 0 ? modelId : modelId.substring(0, at);
     }
 
     /**

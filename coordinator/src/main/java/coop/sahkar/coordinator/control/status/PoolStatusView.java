@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control.status;
 
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.control.CoordinatorFeatures;
@@ -439,15 +440,18 @@ public final class PoolStatusView {
                         owner -> status.setOwnerVerified(true).getHelloBuilder().setOwner(owner));
         addStanding(status, state, presence.get(worker.id()), worker.id());
         DonorStatus donor = liveness.leases().donor(worker.id());
+        WorkerPresence live = presence.get(worker.id());
+        ModelFilter models = live == null ? ModelFilter.ALL : live.traits().models();
         status.setTerms(
                         DonorTerms.newBuilder()
+                                .addAllAllowedModels(models.allowed())
+                                .addAllRefusedModels(models.refused())
                                 .setOpenHours(donor.openHours())
                                 .setUnloadIdleSeconds(donor.unloadIdleSeconds()))
                 .setPaused(donor.paused())
                 .putAllStoredBytes(donor.storedBytes())
                 .setDropsLargePackets(donor.dropsLargePackets())
                 .setResumesAtMillis(donor.resumesAtMillis());
-        WorkerPresence live = presence.get(worker.id());
         if (live != null) {
             boolean hasReported = live.lastHeardMillis() > 0;
             boolean present = live.state() == State.CONNECTED;

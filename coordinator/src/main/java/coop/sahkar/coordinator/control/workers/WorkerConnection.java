@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control.workers;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.coordinator.control.DirectEndpoint;
 import coop.sahkar.coordinator.control.PeerOrigin;
 import coop.sahkar.coordinator.control.assignment.CheckAdapter;
@@ -333,8 +334,9 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                         workerId,
                         lease,
                         traits.withSchedule(
-                                stopNotice.isDue(report, service.models()),
-                                terms.getUnloadIdleSeconds()));
+                                        stopNotice.isDue(report, service.models()),
+                                        terms.getUnloadIdleSeconds())
+                                .withModels(ModelFilter.of(terms)));
         boolean changed =
                 leases().onReport(
                                 workerId,

@@ -10,6 +10,8 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Models share five donors who come and go. The campaign runs whole weeks. */
 @StricterInCampaign
@@ -62,10 +64,14 @@ class WeekSimulationTest {
         assertThat(WeekSimulation.run(WeekScenario.realSize(1), 30, _ -> {})).isEqualTo(report);
     }
 
-    @Test
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
     @SystemStage
-    void aPublicPoolAnswersThroughItsChurn() {
-        WeekReport report = WeekSimulation.run(PublicWeek.of(1, 40), 2, _ -> {});
+    void aPublicPoolAnswersThroughItsChurn(boolean singleModelDonors) {
+        WeekScenario all = PublicWeek.of(1, 40);
+        WeekReport report =
+                WeekSimulation.run(
+                        singleModelDonors ? all.withSingleModelDonors() : all, 2, _ -> {});
         assertThat(report.waitSeconds()).as(report.text()).hasSizeGreaterThan(50);
         assertThat(report.failed()).as(report.text()).isZero();
         assertThat(Objects.requireNonNull(report.churn()).meanConnections()).isGreaterThan(30);

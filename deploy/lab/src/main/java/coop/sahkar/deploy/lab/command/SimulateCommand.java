@@ -112,6 +112,11 @@ final class SimulateCommand extends Subcommand {
     private boolean week;
 
     @Option(
+            names = "--single-model-donors",
+            description = "With --week: every third donor allows only one model.")
+    private boolean singleModelDonors;
+
+    @Option(
             names = "--faulty-donors",
             description =
                     "Instead of faults, simulate five members and many guests under load; a tenth of the guests compute wrongly, overstate their speed or give false testimony. Takes --workers (default: 30) and --hours (default: 6).")
@@ -144,6 +149,9 @@ final class SimulateCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--colluders needs --faulty-donors, and takes 0 to " + MAX_DONORS + ".");
+        }
+        if (singleModelDonors && !week) {
+            throw new CommandFailure(ExitCode.USAGE, "--single-model-donors needs --week.");
         }
         int failed = 0;
         for (long seed = first; seed <= last; seed++) {
@@ -204,9 +212,12 @@ final class SimulateCommand extends Subcommand {
     }
 
     private boolean runWeek(long seed, Consumer<String> traceSink) {
+        WeekScenario scenario = weekScenario(seed);
         WeekReport report =
                 WeekSimulation.run(
-                        weekScenario(seed), simulatedHours(PoolCapacity.WEEK_HOURS), traceSink);
+                        singleModelDonors ? scenario.withSingleModelDonors() : scenario,
+                        simulatedHours(PoolCapacity.WEEK_HOURS),
+                        traceSink);
         out().println(report.text());
         List<String> missed =
                 realSize || report.churn() != null ? report.missedTargets() : List.of();

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import com.google.common.collect.Iterables;
 import coop.sahkar.base.Backoff;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.LeaseTable;
@@ -200,7 +201,10 @@ final class ScheduledDonor {
             handle(new ShardStateMachine.Leave());
         }
         boolean stopsSoon = !machine.hours().isOpen(time.plusSeconds(WorkerTraits.NOTICE_SECONDS));
-        leases.setTraits(machine.id(), stream, TRAITS.withSchedule(stopsSoon, 0));
+        leases.setTraits(
+                machine.id(),
+                stream,
+                TRAITS.withSchedule(stopsSoon, 0).withModels(machine.models()));
     }
 
     private void stop(String how) {
@@ -231,6 +235,13 @@ final class ScheduledDonor {
                 prefetches.stream()
                         .map(shard -> new ShardKey(shard.modelId(), shard.span()))
                         .toList();
+        for (ShardKey key : Iterables.concat(pinned, wanted)) {
+            if (!machine.models().allows(key.modelId())) {
+                throw new IllegalStateException(
+                        "%s was told to download %s, which it refuses"
+                                .formatted(machine.id(), key.description()));
+            }
+        }
         boolean busy = false;
         for (Shard shard : inPhase(ShardPhase.FETCHING)) {
             ShardKey key = shard.instance.key();

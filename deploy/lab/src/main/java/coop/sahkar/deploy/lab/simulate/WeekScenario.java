@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.simulate;
 
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Footprints;
@@ -26,6 +27,7 @@ public record WeekScenario(
     private static final long GB = 1_000_000_000;
     private static final long GIB = 1L << 30;
     private static final int HOMES = 5;
+    private static final int DONORS_PER_SINGLE_MODEL_DONOR = 3;
     private static final int MAX_POOL_SAMPLES = 10_000;
     private static final long MIN_DISK_BYTES = 50 * GB;
     private static final int LONG_CONTEXT_TOKENS = 131_072;
@@ -71,7 +73,21 @@ public record WeekScenario(
             GpuMemory gpu,
             long downlinkBytesPerSecond,
             Schedule hours,
-            List<Absences> absences) {
+            List<Absences> absences,
+            ModelFilter models) {
+
+        Donor withModels(ModelFilter filter) {
+            return new Donor(
+                    id,
+                    hostBytes,
+                    hostBytesPerSecond,
+                    gpu,
+                    downlinkBytesPerSecond,
+                    hours,
+                    absences,
+                    filter);
+        }
+
         long lentBytes() {
             return hostBytes + gpu.bytes();
         }
@@ -154,7 +170,8 @@ public record WeekScenario(
                 GpuMemory.NONE,
                 12_500_000,
                 Schedule.parse(hours),
-                absences);
+                absences,
+                ModelFilter.ALL);
     }
 
     /**
@@ -259,7 +276,8 @@ public record WeekScenario(
                 vram == 0 ? GpuMemory.NONE : new GpuMemory(vram * 8 / 10, 600 * GB),
                 200_000_000 / 8,
                 Schedule.parse("always"),
-                absences);
+                absences,
+                ModelFilter.ALL);
     }
 
     private static List<Absences> absences(boolean withLongOnes) {
@@ -271,6 +289,17 @@ public record WeekScenario(
                         new Absences(Departure.POWER_LOSS, 0.3, new Range(120, 480)))
                 .filter(kind -> withLongOnes || kind.minutes().min() < 60)
                 .toList();
+    }
+
+    /** Returns a copy in which every third donor allows only one model, each model in turn. */
+    public WeekScenario withSingleModelDonors() {
+        List<Donor> choosing = new ArrayList<>(donors);
+        for (int i = 0; i < donors.size(); i += DONORS_PER_SINGLE_MODEL_DONOR) {
+            String id =
+                    models.get(i / DONORS_PER_SINGLE_MODEL_DONOR % models.size()).manifest().id();
+            choosing.set(i, donors.get(i).withModels(new ModelFilter(List.of(id), List.of())));
+        }
+        return new WeekScenario(seed, choosing, models, clients, contextTokens);
     }
 
     /** True for a pool of more than a few friends, whose models have many replicas. */
