@@ -38,6 +38,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -200,6 +201,12 @@ class OpenPoolPagesIT {
         startWorker(lina, "lina-pc");
         lina.open("/account");
         page.locator(".own-machines").getByText("online").waitFor();
+        page.locator(".own-machines small")
+                .getByText(Pattern.compile("^It (is|serves) "))
+                .waitFor();
+        page.getByText("at least 1× as often").waitFor();
+        page.locator(".own-machines").scrollIntoViewIfNeeded();
+        lina.screenshot("open-donor");
         leave(lina);
     }
 

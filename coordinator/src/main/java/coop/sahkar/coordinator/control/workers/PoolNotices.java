@@ -24,10 +24,12 @@ import java.util.stream.Collectors;
 /** Builds what each donor is told about the pool, from one status. */
 final class PoolNotices {
     private static final int MAX_MODELS = 8;
+    private static final int MAX_LISTED_MODELS = 64;
     private static final String HIDDEN_NAME = "(name hidden)";
 
     private final PoolStatus status;
     private final PoolCapacity capacity;
+    private final MachineActivities activities;
     private final PoolNotice common;
     private final String namedOutage;
     private final String anonymousOutage;
@@ -46,6 +48,7 @@ final class PoolNotices {
                 (Suspensions.ofLockedOutMachine(accounts) + " " + announcement).strip();
         this.status = status;
         this.capacity = new PoolCapacity(status);
+        this.activities = new MachineActivities(status);
         Optional<ModelCoverage> down = Outages.unavailable(status).stream().findFirst();
         this.namedOutage =
                 down.map(model -> model.getExplanation() + Outages.absences(status, true))
@@ -63,6 +66,12 @@ final class PoolNotices {
                         .setPoolName(poolName)
                         .setAnnouncement(announcement)
                         .setSoftware(status.getSoftware())
+                        .addAllModels(
+                                status.getModelsCount() > MAX_LISTED_MODELS
+                                        ? List.of()
+                                        : status.getModelsList().stream()
+                                                .map(ModelCoverage::getModelId)
+                                                .toList())
                         .build();
         status.getWorkersList().stream()
                 .filter(WorkerStatus::getPresent)
@@ -109,7 +118,9 @@ final class PoolNotices {
         PoolNotice.Builder notice =
                 common.toBuilder()
                         .setOutage(standings.isStranger(workerId) ? anonymousOutage : namedOutage)
-                        .addAllDependentModels(dependent);
+                        .addAllDependentModels(dependent)
+                        .setActivity(
+                                activities.of(workerId, standings.isLockedOut(workerId)).text());
         if (standings.isLockedOut(workerId)) {
             notice.setAnnouncement(lockedOutAnnouncement);
         }

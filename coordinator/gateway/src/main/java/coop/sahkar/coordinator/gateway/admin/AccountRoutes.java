@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.MachineService;
 import coop.sahkar.coordinator.accounts.ServedBy;
+import coop.sahkar.coordinator.control.workers.MachineActivities;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
@@ -21,6 +22,7 @@ import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
@@ -122,10 +124,13 @@ public final class AccountRoutes {
     private HttpResponse listMachines(AdminRequest request) {
         List<NodeRecord> nodes = machines.list(request.caller());
         PoolStatus status = pool.status();
+        MachineActivities activities = new MachineActivities(status);
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
         for (NodeRecord node : nodes) {
             WorkerRecord worker = accounts.localState().workers().get(node.id());
+            MachineActivities.Activity activity =
+                    activities.of(node.id(), pool.standings().isLockedOut(node.id()));
             data.addObject()
                     .put("id", node.id())
                     .put(
@@ -136,7 +141,9 @@ public final class AccountRoutes {
                     .put(
                             "unclaimed_micros",
                             ClaimRules.unclaimedMicros(accounts.localState(), node))
-                    .put("connected", AccountsGrpcService.isOnline(status, node.id()));
+                    .put("connected", AccountsGrpcService.isOnline(status, node.id()))
+                    .put("state", activity.kind().name().toLowerCase(Locale.ROOT))
+                    .put("activity", activity.text());
         }
         return Json.response(200, json);
     }

@@ -139,12 +139,15 @@ public final class LedgerRoute {
         return amounts.stream().mapToLong(LedgerAmount::getMicros).sum();
     }
 
-    private static ObjectNode account(LedgerAccount account, UnaryOperator<String> names) {
+    private ObjectNode account(LedgerAccount account, UnaryOperator<String> names) {
         ObjectNode json = Json.object().put("account", names.apply(account.getName()));
         json.put("balance_micros", account.getBalanceMicros());
         json.put("earned_micros", account.getEarnedMicros());
         json.put("spent_micros", account.getSpentMicros());
         json.put("turns", account.getWeight());
+        json.put(
+                "priority",
+                (double) account.getWeight() / accounts.localState().policy().ledger().minWeight());
         json.put("workers", account.getWorkersCount());
         return json;
     }

@@ -19,7 +19,7 @@ import { Snippets } from "./snippets.js";
 import { Usage } from "./usage.js";
 
 /** @typedef {{ id: string, label: string, created_at: number, created_by: string, current: boolean, device?: string, served_by: string[] }} OwnKey */
-/** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, unclaimed_micros: number }} OwnMachine */
+/** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, activity?: string, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
 const LEDGER_POLL_MILLIS = 15_000;
@@ -35,10 +35,11 @@ function Given({ name }) {
   ).value;
   /** @type {OwnMachine[]} */
   const machines = useFetch("v1/account/machines", LEDGER_POLL_MILLIS).value?.data ?? [];
-  const { earned_micros = 0, spent_micros = 0 } = ledger?.data[0] ?? {};
+  const { earned_micros = 0, spent_micros = 0, priority = 1 } = ledger?.data[0] ?? {};
   const lent = machines
     .filter((machine) => machine.connected)
     .reduce((sum, machine) => sum + machine.memory_bytes, 0);
+  const times = formatNumber(Math.floor(priority * 10) / 10);
   const credits = (/** @type {number} */ micros) =>
     formatNumber(micros / 1e6, { maximumSignificantDigits: 3 });
   return (
@@ -51,8 +52,10 @@ function Given({ name }) {
           ...(machines.length > 0 ? [[t("lentNow"), formatBytes(lent)]] : []),
           [t("creditsEarned"), credits(earned_micros)],
           [t("creditsUsed"), credits(spent_micros)],
+          [t("priority"), `${times}×`],
         ],
       }),
+      h("p", {}, t("priorityNote", { times })),
     )
   );
 }
@@ -166,15 +169,18 @@ function OwnMachines({ about, lends }) {
     h(Table, {
       name: "own-machines",
       titles: [t("machine"), t("status"), t("since"), ""],
-      rows: machines.map(({ id, name, connected, joined_at, unclaimed_micros }) => ({
+      rows: machines.map(({ id, name, connected, activity, joined_at, unclaimed_micros }) => ({
         key: id,
         cells: [
           [renderMachineName(name), unclaimed_micros > 0 && renderClaim(id, unclaimed_micros)],
-          h(
-            "span",
-            { class: connected ? "good" : "state" },
-            t(connected ? "online" : "status_away"),
-          ),
+          [
+            h(
+              "span",
+              { class: connected ? "good" : "state" },
+              t(connected ? "online" : "status_away"),
+            ),
+            h("small", { lang: "en" }, activity),
+          ],
           formatTime(joined_at),
           h(ConfirmButton, {
             label: t("removeMachine"),

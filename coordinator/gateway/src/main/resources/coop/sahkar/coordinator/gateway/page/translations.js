@@ -1539,6 +1539,11 @@ export const TEXTS = {
   youGave: ["What you gave", "आपका योगदान"],
   lentNow: ["Memory lent now", "अभी दी जा रही मेमोरी"],
   creditsEarned: ["Credits earned", "कमाए गए क्रेडिट"],
+  priority: ["Priority", "प्राथमिकता"],
+  priorityNote: [
+    "When requests wait, yours are served at least {times}× as often as a visitor's. Recent lending raises that, and recent use lowers it.",
+    "कतार में आगंतुक की हर बारी पर आपको कम से कम {times} बारियाँ मिलती हैं। हाल का योगदान इसे बढ़ाता है, और हाल का उपयोग घटाता है।",
+  ],
   creditsUsed: ["Credits used", "खर्च किए गए क्रेडिट"],
   section_models: ["Models", "मॉडल"],
   section_machines: ["Machines", "मशीनें"],

@@ -2,14 +2,19 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.within;
 
+import com.google.common.collect.HashMultiset;
+import com.google.common.collect.Multiset;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Waiter;
 import coop.sahkar.coordinator.limits.Workload;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -40,6 +45,38 @@ class AdmissionQueueTest {
         assertThat(serveAll(Set.of())).isEqualTo(served);
         assertThat(queue.size()).isZero();
         assertThat(queue.position(_ -> true)).isZero();
+    }
+
+    /** The account page promises this ratio, to members and to guests. */
+    @Test
+    void aDonorIsServedAtLeastItsPriorityTimesAsOftenAsAVisitor() {
+        Map<String, Integer> weights = Map.of("member donor", 48, "guest donor", 80, "visitor", 16);
+        AdmissionQueue<String> saturated =
+                new AdmissionQueue<>(account -> weights.getOrDefault(account, 0));
+        Multiset<String> served = HashMultiset.create();
+        Consumer<String> request =
+                account ->
+                        saturated.add(
+                                new Waiter<>(
+                                        account,
+                                        new Flow(
+                                                account,
+                                                "",
+                                                Workload.INTERACTIVE,
+                                                !account.startsWith("member")),
+                                        "m",
+                                        0));
+        weights.keySet().forEach(request);
+
+        while (served.count("visitor") < 100) {
+            Waiter<String> next = saturated.next(Set.of()).orElseThrow();
+            saturated.markServed(next, 0);
+            served.add(next.item());
+            request.accept(next.item());
+        }
+
+        assertThat(served.count("member donor")).isGreaterThanOrEqualTo(300);
+        assertThat(served.count("guest donor")).isCloseTo(500, within(1));
     }
 
     @Test
