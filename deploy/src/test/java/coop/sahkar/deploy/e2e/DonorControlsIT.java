@@ -151,6 +151,36 @@ class DonorControlsIT {
     }
 
     @Test
+    void aDonorChoosesItsModelsAndARefusedOneLeavesItsDisk() throws Exception {
+        try (TestPool pool = TestPool.serving(startPool(), Distribution.bundledModel(), 1, 1)) {
+            Node other = pool.startWorker("worker-2", "--models", "qwen3");
+            other.awaitOutput("allow none of the pool's models: sahkar-tiny");
+            assertThat(pool.statusOf("worker-2").getStoredBytesMap()).isEmpty();
+
+            Pool.succeeded(pool.asDonor(DONOR, "limits", "--models", "tinny"));
+            await("the reason for the outage")
+                    .until(() ->
+                            pool.status()
+                                    .getModels(0)
+                                    .getExplanation()
+                                    .contains("no online worker's donor allows it"));
+            assertThat(pool.statusOf(DONOR).getStoredBytesMap())
+                    .as("after a misspelling")
+                    .isNotEmpty();
+
+            Pool.succeeded(pool.asDonor(DONOR, "limits", "--models", "all"));
+            Pool.succeeded(pool.asDonor("worker-2", "limits", "--models", "qwen3, Tiny"));
+            await("both to serve").until(() -> Serving.isReplicated(pool.status(), pool.model()));
+
+            Pool.succeeded(pool.asDonor(DONOR, "limits", "--refuse-models", "tiny"));
+            await("the layers to be deleted")
+                    .until(() -> pool.statusOf(DONOR).getStoredBytesMap().isEmpty());
+            assertThat(pool.client().complete(Questions.steady(pool.model())).text()).isNotBlank();
+            assertThat(pool.chain()).containsExactly("worker-2");
+        }
+    }
+
+    @Test
     void aWorkerThatIsShortOfMemoryKeepsTheWholeContextInAnEightBitCache() throws Exception {
         Path model = RealModel.orSkip("an 8-bit KV cache in a pool");
         ModelFootprint footprint;
@@ -223,8 +253,17 @@ class DonorControlsIT {
                 page.frameLocator("iframe")
                         .getByText(Pattern.compile("Tokens in total\\s*1\\d\\d"))
                         .waitFor();
+                page.frameLocator("iframe").getByText("It serves sahkar-tiny").waitFor();
                 visitor.screenshot("worker");
                 visitor.assertNoProblems();
+
+                page.getByLabel("Only these models").fill("qwen3");
+                page.getByText("Save limits").click();
+                page.frameLocator("iframe")
+                        .getByText("It is idle, because its limits allow none")
+                        .waitFor();
+                page.frameLocator("iframe").getByText("Not allowed here: sahkar-tiny").waitFor();
+                visitor.screenshot("worker-idle");
 
                 page.locator("button:text-is('Pause')").click();
                 page.frameLocator("iframe").getByText("Paused until you resume").waitFor();

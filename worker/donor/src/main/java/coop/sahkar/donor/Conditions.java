@@ -145,9 +145,9 @@ final class Conditions {
         return resume.isAfter(now) ? Math.max(1, Duration.between(now, resume).toSeconds()) : 0;
     }
 
-    /** What the pool should know about when this machine is lent. */
+    /** What the pool should know about when and for what this machine is lent. */
     DonorTerms terms(ZonedDateTime now) {
-        return DonorTerms.newBuilder()
+        return controls.modelTerms().toBuilder()
                 .setOpenHours(
                         hours == null
                                 ? ByteString.EMPTY

@@ -1,5 +1,9 @@
 package coop.sahkar.donor;
 
+import coop.sahkar.base.ModelFilter;
+import coop.sahkar.base.ModelNames;
+import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -91,6 +95,28 @@ public final class Controls {
     /** The cards that may be used; empty for all. */
     public List<String> gpuCards() {
         return isSet(Limit.GPU_CARDS) ? Limit.cards(text(Limit.GPU_CARDS)) : List.of();
+    }
+
+    /** The terms that say which models the machine takes. */
+    public DonorTerms modelTerms() {
+        return DonorTerms.newBuilder()
+                .addAllAllowedModels(models(Limit.MODELS))
+                .addAllRefusedModels(models(Limit.REFUSE_MODELS))
+                .build();
+    }
+
+    private List<String> models(Limit limit) {
+        return isSet(limit) ? Limit.models(text(limit)) : List.of();
+    }
+
+    /** Returns the names of the pool's models that the machine takes, or of the others. */
+    public List<String> modelNames(PoolNotice pool, boolean allowed) {
+        ModelFilter filter = ModelFilter.of(modelTerms());
+        return pool.getModelsList().stream()
+                .filter(id -> filter.allows(id) == allowed)
+                .map(ModelNames::of)
+                .distinct()
+                .toList();
     }
 
     /**

@@ -1,5 +1,6 @@
 package coop.sahkar.donor;
 
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.governance.SettingParser;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;
@@ -7,6 +8,7 @@ import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import java.util.List;
 import java.util.Locale;
+import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -29,6 +31,8 @@ public enum Limit {
     ON_BATTERY("On battery", "run", "pause"),
     KEEP_AWAKE("Keep awake on mains power", "yes", "no"),
     UNLOAD_IDLE("Unload idle models after", "off", "30 min"),
+    MODELS("Only these models", "all", "qwen3, gemma"),
+    REFUSE_MODELS("Never these models", "none", "llama"),
     AUTO_UPGRADE("Upgrade automatically", "no", "yes"),
     NAME("Machine name", "its host name", "Kitchen laptop");
 
@@ -90,6 +94,8 @@ public enum Limit {
                     ON_BATTERY,
                     KEEP_AWAKE,
                     UNLOAD_IDLE,
+                    MODELS,
+                    REFUSE_MODELS,
                     AUTO_UPGRADE ->
                     false;
         };
@@ -101,11 +107,12 @@ public enum Limit {
         boolean optional = (!needsRestart() && this != DAILY_WRITES) || this == UPLOAD;
         return word.isEmpty()
                 || word.equals("default")
-                || (this == GPU_CARDS && word.equals("all"))
+                || ((this == GPU_CARDS || this == MODELS) && word.equals("all"))
                 || (optional
                         && this != ON_BATTERY
                         && this != KEEP_AWAKE
-                        && word.matches("off|none|no limit|unlimited"));
+                        && word.matches(
+                                this == MODELS ? "off|no limit" : "off|none|no limit|unlimited"));
     }
 
     /**
@@ -136,6 +143,7 @@ public enum Limit {
                     case HOURS -> Schedule.parse(text).toString();
                     case KEEP_AWAKE, AUTO_UPGRADE -> number(text) == 1 ? "yes" : "no";
                     case GPU_CARDS -> String.join(", ", cards(text));
+                    case MODELS, REFUSE_MODELS -> String.join(", ", models(text));
                     case GPU ->
                             gpuOffload(text).equals(GpuOffload.OFF)
                                     ? "off"
@@ -152,7 +160,8 @@ public enum Limit {
         String _ = describe(text);
         if (this == HOURS && !isReset(text)) {
             Schedule.parse(text).requireOneMeaning();
-        } else if (this != NAME && GROUPED_OR_FRACTION.matcher(text.strip()).matches()) {
+        } else if (!Set.of(NAME, MODELS, REFUSE_MODELS).contains(this)
+                && GROUPED_OR_FRACTION.matcher(text.strip()).matches()) {
             throw new IllegalArgumentException(
                     "'%s' could be a fraction or thousands; write it as in 1500M or 1.5G"
                             .formatted(text.strip()));
@@ -164,6 +173,16 @@ public enum Limit {
                 .map(String::strip)
                 .filter(name -> !name.isEmpty())
                 .toList();
+    }
+
+    /** "all" and "none" are parts of many names, but are never meant so. */
+    static List<String> models(String text) {
+        List<String> entries = ModelFilter.parseEntries(text);
+        if (entries.contains("all") || entries.contains("none")) {
+            throw new IllegalArgumentException(
+                    "name some models, or run 'sahkar pause' to serve none");
+        }
+        return entries;
     }
 
     private static String machineName(String text) {
@@ -196,7 +215,7 @@ public enum Limit {
                                                     "'%s' is neither yes nor no".formatted(text)))
                             ? 1
                             : 0;
-            case HOURS, GPU, GPU_CARDS, NAME ->
+            case HOURS, GPU, GPU_CARDS, MODELS, REFUSE_MODELS, NAME ->
                     throw new IllegalStateException(this + " is not a number");
         };
     }

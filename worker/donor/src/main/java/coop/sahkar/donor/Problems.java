@@ -26,6 +26,8 @@ public final class Problems {
         /** The pool has found wrong results. */
         QUARANTINE,
         CONTROLS,
+        /** The donor allows none of the pool's models. The page shows that as its activity. */
+        MODELS,
         /** Other programs need some of the lent memory. */
         MEMORY,
         /** The day's disk writes are used up. */
@@ -70,7 +72,7 @@ public final class Problems {
     /** Records a problem that the caller prints itself; returns whether it is new. */
     public synchronized boolean record(Kind kind, String message) {
         boolean isNew = !message.equals(current.put(kind, message));
-        if (isNew && kind != Kind.RECORD) {
+        if (isNew && kind != Kind.RECORD && kind != Kind.MODELS) {
             last = new Problem(message, clock.instant());
         }
         return isNew;

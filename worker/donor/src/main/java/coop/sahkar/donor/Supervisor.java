@@ -419,7 +419,13 @@ public final class Supervisor implements AutoCloseable {
                         () -> problems.resolve(Problems.Kind.RECORD));
         reportShortages();
         PoolNotice notice = worker.notice();
+        reportModels(notice);
         String warning = dependencyWarning(notice);
+        PoolNotice.Builder shown =
+                running ? notice.toBuilder() : notice.toBuilder().setOutage(warning);
+        if (!worker.isAttached()) {
+            shown.clearActivity();
+        }
         String stopped = pauseReason.isEmpty() ? "Stopped by a problem" : pauseReason;
         status =
                 new Status(
@@ -428,7 +434,7 @@ public final class Supervisor implements AutoCloseable {
                                 : handoverUntil == null ? worker.activity() : HANDING_OVER,
                         given,
                         controls,
-                        running ? notice : notice.toBuilder().setOutage(warning).build(),
+                        shown.build(),
                         worker.layers());
         saveState(
                 new WorkerState(
@@ -439,6 +445,21 @@ public final class Supervisor implements AutoCloseable {
                         worker.isAttached()));
         if (time.monotonicMillis() - savedAtMillis >= SAVE_MILLIS) {
             saveContribution();
+        }
+    }
+
+    private void reportModels(PoolNotice notice) {
+        if (notice.getModelsCount() > 0 && controls.modelNames(notice, true).isEmpty()) {
+            problems.report(
+                    Problems.Kind.MODELS,
+                    "This machine gets no work, because its limits allow none of the pool's models: %s. Change that with 'sahkar limits --%s'"
+                            .formatted(
+                                    String.join(", ", controls.modelNames(notice, false)),
+                                    controls.isSet(Limit.MODELS)
+                                            ? "models NAMES"
+                                            : "refuse-models NAMES"));
+        } else {
+            problems.resolve(Problems.Kind.MODELS);
         }
     }
 

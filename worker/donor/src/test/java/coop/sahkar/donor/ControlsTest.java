@@ -90,6 +90,16 @@ class ControlsTest {
     }
 
     @Test
+    void noModelsIsNeverTakenForAllModels() {
+        assertThatThrownBy(() -> Controls.NONE.with(Limit.MODELS, "None"))
+                .hasMessageContaining("sahkar pause");
+        assertThatThrownBy(() -> Controls.NONE.with(Limit.REFUSE_MODELS, "all"))
+                .hasMessageContaining("sahkar pause");
+        assertThat(Controls.NONE.with(Limit.MODELS, "all").with(Limit.REFUSE_MODELS, "none"))
+                .isEqualTo(Controls.NONE);
+    }
+
+    @Test
     void theFilesOfFormat4AreRead() throws IOException {
         Path released = Path.of("../../deploy/src/test/resources/released/4/data/worker");
 

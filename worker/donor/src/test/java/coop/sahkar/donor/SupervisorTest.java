@@ -541,6 +541,24 @@ class SupervisorTest {
     }
 
     @Test
+    void aChoiceOfModelsAppliesWithoutARestartAndOneThatLeavesNoneIsReported() throws Exception {
+        worker.notice =
+                PoolNotice.newBuilder().addModels("qwen3-8b@1").addModels("gemma@2").build();
+        set(Limit.MODELS, "Qwne");
+
+        assertThat(problems.current().get(Problems.Kind.MODELS))
+                .contains("qwen3-8b, gemma", "limits --models");
+
+        set(Limit.MODELS, "Qwen3:8B");
+        set(Limit.REFUSE_MODELS, "llama");
+
+        assertThat(problems.current()).doesNotContainKey(Problems.Kind.MODELS);
+        assertThat(worker.terms.getAllowedModelsList()).containsExactly("qwen3-8b");
+        assertThat(worker.terms.getRefusedModelsList()).containsExactly("llama");
+        assertThat(worker.starts).isOne();
+    }
+
+    @Test
     void thePoolLearnsItsHoursAndWhenItReturns() throws Exception {
         set(Limit.HOURS, "11am-1pm");
         set(Limit.UNLOAD_IDLE, "10m");

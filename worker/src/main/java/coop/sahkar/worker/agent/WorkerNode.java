@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.Backoff;
+import coop.sahkar.base.ModelFilter;
 import coop.sahkar.base.net.Traffic;
 import coop.sahkar.base.relay.ReachService;
 import coop.sahkar.model.gguf.Architecture;
@@ -145,10 +146,12 @@ public final class WorkerNode implements AutoCloseable {
     private final RecordMonitor recordMonitor;
     private final Ring ring;
     private final WorkerDrain drain;
+    private final ControlHandler handler = new ControlHandler();
+    private final AssignmentFilter assignments;
     private volatile boolean suspended;
     private volatile CheckRecord checkRecord = CheckRecord.getDefaultInstance();
     private volatile long stopsInSeconds;
-    private volatile DonorTerms terms = DonorTerms.getDefaultInstance();
+    private volatile DonorTerms terms;
     private volatile PoolNotice notice = PoolNotice.getDefaultInstance();
     private volatile WorkerLeaving farewell =
             WorkerLeaving.newBuilder().setReason("the donor has stopped the worker").build();
@@ -175,6 +178,7 @@ public final class WorkerNode implements AutoCloseable {
                 options,
                 identity.workerId(),
                 cache,
+                DonorTerms.getDefaultInstance(),
                 listener,
                 time,
                 new ArrayList<>(List.of(identity, cache)));
@@ -184,21 +188,24 @@ public final class WorkerNode implements AutoCloseable {
      * Starts a worker in a data directory that the caller has locked, and keeps locked.
      *
      * @param cache closed by the caller; it keeps the cached chats after {@link #suspend}
+     * @param terms they hold from the first assignment; see {@link #announceTerms}
      */
     public static WorkerNode start(
             WorkerOptions options,
             WorkerIdentity identity,
             WorkerCache cache,
+            DonorTerms terms,
             WorkerListener listener,
             Time time)
             throws WorkerException {
-        return start(options, identity.workerId(), cache, listener, time, new ArrayList<>());
+        return start(options, identity.workerId(), cache, terms, listener, time, new ArrayList<>());
     }
 
     private static WorkerNode start(
             WorkerOptions options,
             String workerId,
             WorkerCache cache,
+            DonorTerms terms,
             WorkerListener listener,
             Time time,
             List<AutoCloseable> opened)
@@ -206,7 +213,8 @@ public final class WorkerNode implements AutoCloseable {
         SoftHeapLimit.install();
         JitWarmUp.startOnce();
         try {
-            return new WorkerNode(options, workerId, cache, listener, new PoolTime(time), opened);
+            return new WorkerNode(
+                    options, workerId, cache, terms, listener, new PoolTime(time), opened);
         } catch (StageException | IOException e) {
             closeAll(opened);
             throw new WorkerException(String.valueOf(e.getMessage()), e);
@@ -220,6 +228,7 @@ public final class WorkerNode implements AutoCloseable {
             WorkerOptions options,
             String workerId,
             WorkerCache cache,
+            DonorTerms terms,
             WorkerListener listener,
             PoolTime time,
             List<AutoCloseable> resources)
@@ -227,6 +236,7 @@ public final class WorkerNode implements AutoCloseable {
         RandomGenerator random = new SecureRandom();
         this.options = options;
         this.cache = cache;
+        this.terms = terms;
         this.listener = listener;
         this.time = time;
         this.traffic = new Traffic(options.uploadBytesPerSecond(), time);
@@ -236,6 +246,9 @@ public final class WorkerNode implements AutoCloseable {
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
         this.reclaimer = new DiskReclaimer(store, cache, time);
         resources.add(reclaimer);
+        this.assignments =
+                new AssignmentFilter(
+                        ModelFilter.of(terms), () -> store.bytesByModel().keySet(), handler::apply);
 
         this.certificate = WorkerCertificate.open(options, workerId, time);
         resources.add(certificate);
@@ -314,7 +327,7 @@ public final class WorkerNode implements AutoCloseable {
         return new ControlLinks(
                 hello(library),
                 this::report,
-                new ControlHandler(),
+                handler,
                 ReconnectPolicy.DEFAULT,
                 random,
                 transport,
@@ -514,9 +527,13 @@ public final class WorkerNode implements AutoCloseable {
         stopsInSeconds = inSeconds;
     }
 
-    /** Tells the coordinators, with the next report, when the donor lends this machine. */
+    /**
+     * Tells the coordinators, with the next report, when and for what the donor lends this machine.
+     * A model that the terms do not allow is unloaded once its responses have ended.
+     */
     public void announceTerms(DonorTerms newTerms) {
         terms = newTerms;
+        assignments.setFilter(ModelFilter.of(newTerms));
     }
 
     /**
@@ -630,6 +647,10 @@ public final class WorkerNode implements AutoCloseable {
 
         @Override
         public void onAssignment(String coordinator, Assignment assignment) {
+            assignments.onAssignment(coordinator, assignment);
+        }
+
+        private void apply(String coordinator, Assignment assignment) {
             try {
                 DesiredState desired = AssignmentAdapter.read(assignment);
                 store.setLastCopies(AssignmentAdapter.lastCopies(assignment));
@@ -689,6 +710,7 @@ public final class WorkerNode implements AutoCloseable {
         @Override
         public void onDetached(String coordinator, String reason, DetachCause cause) {
             time.onDetached(coordinator);
+            assignments.onDetached(coordinator);
             host.prefetch(coordinator, Optional.empty());
             if (cause == DetachCause.CERTIFICATE_DATES) {
                 time.reset();

@@ -45,8 +45,8 @@ final class PageHtml {
             :root { color-scheme: light dark; font: 16px/1.55 system-ui, sans-serif; }
             body { margin: 0; background: var(--paper); color: var(--ink); }
             main { max-width: 42rem; margin: 0 auto; padding: 0 1rem 2rem; }
-            iframe { width: 100%%; height: 19rem; border: 0; }
-            @media (max-width: 30rem) { iframe { height: 25rem; } }
+            iframe { width: 100%%; height: 23rem; border: 0; }
+            @media (max-width: 30rem) { iframe { height: 32rem; } }
             input, select, button { font: inherit; padding: .4rem .8rem; border: 1px solid var(--line);
                 border-radius: .5rem; background: var(--card); color: inherit; }
             .primary { border-color: var(--primary); background: var(--primary); color: var(--on-primary); }
@@ -163,12 +163,17 @@ final class PageHtml {
     /** The pool, the layers that this machine serves, and what is down. */
     private static String pool(Supervisor.Status status) {
         PoolNotice notice = status.notice();
+        List<String> refused = status.controls().modelNames(notice, false);
         String warning =
                 notice.getOutage().isEmpty()
                         ? Supervisor.dependencyWarning(notice)
                         : notice.getOutage();
         return paragraph("", notice.getPoolName().isEmpty() ? "" : "Pool: " + notice.getPoolName())
                 + paragraph("", status.layers().isEmpty() ? "" : "Model: " + status.layers())
+                + paragraph("", notice.getActivity())
+                + paragraph(
+                        "",
+                        refused.isEmpty() ? "" : "Not allowed here: " + String.join(", ", refused))
                 + paragraph(notice.getOutage().isEmpty() ? "" : "error", warning)
                 + paragraph(
                         "",

@@ -168,6 +168,24 @@ public final class LimitOptions {
     private @Nullable String unloadIdle;
 
     @Option(
+            names = "--models",
+            paramLabel = "NAMES",
+            converter = Models.class,
+            description = {
+                "Serve only these models, by their names or a part of them, such as 'qwen3, gemma'. Default: all."
+            })
+    private @Nullable String models;
+
+    @Option(
+            names = "--refuse-models",
+            paramLabel = "NAMES",
+            converter = RefuseModels.class,
+            description = {
+                "Never download or serve these models, by their names or a part of them, and delete their layers. Default: none."
+            })
+    private @Nullable String refuseModels;
+
+    @Option(
             names = "--auto-upgrade",
             paramLabel = "YES|NO",
             converter = AutoUpgrade.class,
@@ -206,6 +224,8 @@ public final class LimitOptions {
                     case WHEN_IDLE -> whenIdle;
                     case ON_BATTERY -> onBattery;
                     case UNLOAD_IDLE -> unloadIdle;
+                    case MODELS -> models;
+                    case REFUSE_MODELS -> refuseModels;
                     case NAME -> name;
                 };
         return value == null ? "" : value;
@@ -298,6 +318,10 @@ public final class LimitOptions {
     private static final class OnBattery extends Checked {}
 
     private static final class UnloadIdle extends Checked {}
+
+    private static final class Models extends Checked {}
+
+    private static final class RefuseModels extends Checked {}
 
     private static final class Name extends Checked {}
 

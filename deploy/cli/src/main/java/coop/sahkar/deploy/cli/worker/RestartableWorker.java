@@ -112,7 +112,9 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
         }
         boundTo = listenAddress.get();
         WorkerOptions next = options.apply(controls);
-        WorkerNode started = WorkerNode.start(next, identity, cacheFor(next), console, time);
+        WorkerNode started =
+                WorkerNode.start(
+                        next, identity, cacheFor(next), controls.modelTerms(), console, time);
         node = started;
         started.metricsUrl().ifPresent(url -> console.print("Metrics at " + url));
     }
