@@ -20,7 +20,8 @@ public record ModelFilter(List<String> allowed, List<String> refused) {
     public static final ModelFilter ALL = new ModelFilter(List.of(), List.of());
 
     private static final int MAX_ENTRIES = 32;
-    private static final Pattern ENTRY = Pattern.compile("[a-z0-9._@*-]{1,200}");
+    private static final int MAX_CHARS = 500;
+    private static final Pattern ENTRY = Pattern.compile("[a-z0-9._@*-]+");
 
     private static final Splitter ENTRIES =
             Splitter.on(CharMatcher.anyOf(",;"))
@@ -60,10 +61,10 @@ public record ModelFilter(List<String> allowed, List<String> refused) {
     }
 
     private static List<String> normalize(List<String> entries) {
-        if (entries.size() > MAX_ENTRIES) {
+        if (entries.size() > MAX_ENTRIES || String.join("", entries).length() > MAX_CHARS) {
             throw new IllegalArgumentException(
-                    "a list has at most %d models; one part of a name can cover several"
-                            .formatted(MAX_ENTRIES));
+                    "a list has at most %d models and %d characters; one part of a name can cover several"
+                            .formatted(MAX_ENTRIES, MAX_CHARS));
         }
         return entries.stream().map(ModelFilter::normalizeEntry).distinct().toList();
     }

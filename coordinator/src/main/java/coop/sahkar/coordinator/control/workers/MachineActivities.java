@@ -91,7 +91,7 @@ public final class MachineActivities {
             return worker.getPaused()
                     ? activity(
                             Kind.PAUSED,
-                            "It is paused, by you or by one of its limits. Run 'sahkar resume' on it to see which.")
+                            "It is paused, by you or by one of its limits. Its worker's page says which.")
                     : activity(
                             Kind.OFFLINE,
                             "It is not connected. If it is switched on, run 'sahkar doctor' on it.");
