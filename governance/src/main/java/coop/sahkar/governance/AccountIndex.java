@@ -108,7 +108,7 @@ public record AccountIndex(
             return map;
         }
         SortedMap<String, String> updated = new TreeMap<>(map);
-        before.keySet().forEach(updated::remove);
+        before.keySet().forEach(key -> updated.remove(key));
         updated.putAll(after);
         return Collections.unmodifiableSortedMap(updated);
     }
