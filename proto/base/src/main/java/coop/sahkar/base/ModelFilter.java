@@ -2,7 +2,6 @@ package coop.sahkar.base;
 
 import com.google.common.base.CharMatcher;
 import com.google.common.base.Splitter;
-import coop.sahkar.proto.v1.DonorTerms;
 import java.util.List;
 import java.util.Locale;
 import java.util.regex.Pattern;
@@ -36,15 +35,6 @@ public record ModelFilter(List<String> allowed, List<String> refused) {
     public ModelFilter {
         allowed = normalize(allowed);
         refused = normalize(refused);
-    }
-
-    /**
-     * Reads a worker's terms.
-     *
-     * @throws IllegalArgumentException if they are invalid
-     */
-    public static ModelFilter of(DonorTerms terms) {
-        return new ModelFilter(terms.getAllowedModelsList(), terms.getRefusedModelsList());
     }
 
     /**

@@ -2,6 +2,7 @@ package coop.sahkar.donor;
 
 import coop.sahkar.base.ModelFilter;
 import coop.sahkar.base.ModelNames;
+import coop.sahkar.model.capacity.ModelFilters;
 import coop.sahkar.proto.v1.DonorTerms;
 import coop.sahkar.proto.v1.PoolNotice;
 import coop.sahkar.worker.agent.config.GpuOffload;
@@ -111,7 +112,7 @@ public final class Controls {
 
     /** Returns the names of the pool's models that the machine takes, or of the others. */
     public List<String> modelNames(PoolNotice pool, boolean allowed) {
-        ModelFilter filter = ModelFilter.of(modelTerms());
+        ModelFilter filter = ModelFilters.of(modelTerms());
         return pool.getModelsList().stream()
                 .filter(id -> filter.allows(id) == allowed)
                 .map(ModelNames::of)

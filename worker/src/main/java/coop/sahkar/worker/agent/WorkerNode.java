@@ -2,9 +2,9 @@ package coop.sahkar.worker.agent;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.Backoff;
-import coop.sahkar.base.ModelFilter;
 import coop.sahkar.base.net.Traffic;
 import coop.sahkar.base.relay.ReachService;
+import coop.sahkar.model.capacity.ModelFilters;
 import coop.sahkar.model.gguf.Architecture;
 import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.ShardStore;
@@ -246,9 +246,7 @@ public final class WorkerNode implements AutoCloseable {
         this.store = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
         this.reclaimer = new DiskReclaimer(store, cache, time);
         resources.add(reclaimer);
-        this.assignments =
-                new AssignmentFilter(
-                        ModelFilter.of(terms), () -> store.bytesByModel().keySet(), handler::apply);
+        this.assignments = newAssignmentFilter();
 
         this.certificate = WorkerCertificate.open(options, workerId, time);
         resources.add(certificate);
@@ -258,11 +256,7 @@ public final class WorkerNode implements AutoCloseable {
         this.ring = new Ring(ringOptions(workerId), keys, relays, transport, traffic, time);
         resources.add(ring);
         HostedHeads heads = new HostedHeads();
-        int port =
-                ring.listen(
-                                new InetSocketAddress(options.bindHost(), options.port()),
-                                services(workerId, heads))
-                        .port();
+        int port = listen(workerId, heads);
         this.localAddress = localAddress(port);
         this.gpus = new GpuAllocator(library, options, listener);
         this.gpuBytesPerSecond = gpus.isUsable() ? measureGpuSpeed(library) : 0;
@@ -294,6 +288,19 @@ public final class WorkerNode implements AutoCloseable {
         this.metricsUrl = startMetrics(resources);
         opened.addAll(resources);
         start();
+    }
+
+    private AssignmentFilter newAssignmentFilter() {
+        return new AssignmentFilter(
+                ModelFilters.of(terms), () -> store.bytesByModel().keySet(), handler::apply);
+    }
+
+    /** Returns the port that the ring and the worker's services listen on. */
+    private int listen(String workerId, HostedHeads heads) throws IOException {
+        return ring.listen(
+                        new InetSocketAddress(options.bindHost(), options.port()),
+                        services(workerId, heads))
+                .port();
     }
 
     private void limitDisk() {
@@ -533,7 +540,7 @@ public final class WorkerNode implements AutoCloseable {
      */
     public void announceTerms(DonorTerms newTerms) {
         terms = newTerms;
-        assignments.setFilter(ModelFilter.of(newTerms));
+        assignments.setFilter(ModelFilters.of(newTerms));
     }
 
     /**

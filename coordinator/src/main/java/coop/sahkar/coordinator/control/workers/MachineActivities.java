@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.control.workers;
 
 import coop.sahkar.base.ModelFilter;
 import coop.sahkar.base.ModelNames;
+import coop.sahkar.model.capacity.ModelFilters;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.v1.AssignedShard;
@@ -161,7 +162,7 @@ public final class MachineActivities {
         if (status.getModelsCount() == 0) {
             return new Activity(Kind.NO_MODELS, "It is idle, because the pool has no model yet.");
         }
-        ModelFilter filter = ModelFilter.of(worker.getTerms());
+        ModelFilter filter = ModelFilters.of(worker.getTerms());
         List<ModelCoverage> allowed =
                 status.getModelsList().stream()
                         .filter(model -> filter.allows(model.getModelId()))
@@ -223,7 +224,7 @@ public final class MachineActivities {
 
     /** Returns a sentence with a leading space, or nothing if the pool needs no more of it. */
     private String advice(WorkerStatus worker) {
-        ModelFilter filter = ModelFilter.of(worker.getTerms());
+        ModelFilter filter = ModelFilters.of(worker.getTerms());
         for (ModelCoverage model : status.getModelsList()) {
             String name = ModelNames.of(model.getModelId());
             long missingBytes =

@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.control.workers;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.base.ModelFilter;
 import coop.sahkar.coordinator.control.DirectEndpoint;
 import coop.sahkar.coordinator.control.PeerOrigin;
 import coop.sahkar.coordinator.control.assignment.CheckAdapter;
@@ -13,6 +12,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.model.capacity.ModelFilters;
 import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
@@ -336,7 +336,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
                         traits.withSchedule(
                                         stopNotice.isDue(report, service.models()),
                                         terms.getUnloadIdleSeconds())
-                                .withModels(ModelFilter.of(terms)));
+                                .withModels(ModelFilters.of(terms)));
         boolean changed =
                 leases().onReport(
                                 workerId,
