@@ -7,10 +7,10 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Span;
 import java.util.BitSet;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.stream.IntStream;
 
 /**
@@ -65,7 +65,7 @@ public record Readiness(boolean ready, int holders, List<Span> missing, MarkedTe
     }
 
     private static int minReplicas(int blocks, List<StageOffer> offers) {
-        Map<String, BitSet> layersByWorker = new HashMap<>();
+        Map<String, BitSet> layersByWorker = new TreeMap<>();
         for (StageOffer offer : offers) {
             layersByWorker
                     .computeIfAbsent(offer.workerId(), _ -> new BitSet())
