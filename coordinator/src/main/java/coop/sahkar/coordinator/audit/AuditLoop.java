@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.liveness.PacedScan;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
@@ -88,7 +89,7 @@ public final class AuditLoop implements AutoCloseable {
                 .filter(id -> !excluded.contains(id))
                 .forEach(onExcluded);
         excluded = state.members().excluded().keySet();
-        if (!log.isLeader() || !state.auditsWorkers()) {
+        if (!log.isLeader() || state.cluster().level() < FeatureLevel.AUDITS) {
             layerAuditor = null;
             liveness.checks()
                     .post(

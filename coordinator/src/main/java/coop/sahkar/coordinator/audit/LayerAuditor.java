@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
@@ -35,7 +36,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Has witnesses check the workers, and quarantines and readmits them. A worker with shards is
  * checked through one of them. One on probation or in quarantine has none, and computes layers on
- * its CPU as a witness does.
+ * its CPU as a witness does. With audits off, only workers in quarantine are checked.
  *
  * <p>Deterministic: no threads, clock or log. It belongs to one term of a leader. Quarantines and
  * the placement are replicated; losing the rest costs only further checks.
@@ -108,7 +109,7 @@ public final class LayerAuditor {
         state = newState;
         now = liveness.clockMillis();
         unixMillis = newUnixMillis;
-        interval = state.policy().auditIntervalMillis();
+        interval = (state.auditsWorkers() ? state.policy() : Policy.DEFAULT).auditIntervalMillis();
         commands.clear();
         observe();
         selector.update(state, now);
@@ -126,7 +127,10 @@ public final class LayerAuditor {
         workers.forEach((id, worker) ->
                 findings.put(
                         id,
-                        worker.findings(checks.containsKey(id) && checks.get(id).hasAccuser())));
+                        state.auditsWorkers()
+                                ? worker.findings(
+                                        checks.containsKey(id) && checks.get(id).hasAccuser())
+                                : CheckBoard.Findings.NONE));
         board.post(new CheckBoard.Posted(tasks, findings), state.workers().keySet());
         return List.copyOf(commands);
     }
@@ -298,6 +302,7 @@ public final class LayerAuditor {
                 workers.values().stream()
                         .filter(worker ->
                                 worker.stranger == ofGuests
+                                        && (worker.quarantined || state.auditsWorkers())
                                         && worker.isAvailable()
                                         && now >= worker.nextCheckMillis
                                         && !checks.containsKey(worker.id))

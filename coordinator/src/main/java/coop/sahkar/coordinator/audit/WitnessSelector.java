@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.audit.LayerCheck.Witness;
 import coop.sahkar.coordinator.liveness.CheckBoard;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
@@ -12,12 +13,15 @@ import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
@@ -32,6 +36,12 @@ final class WitnessSelector {
     private static final int BYTES_PER_DOWNLOAD = 100;
 
     private static final long MIN_DAILY_BYTES = 256L << 20;
+
+    /** Routine checks of members' shards may overdraw the budget by this share of their weights. */
+    private static final double MAX_DEBT_SHARE = 0.04;
+
+    /** Layers of this size count as part of a worker's runtime, and need no lent memory. */
+    private static final long RUNTIME_BYTES = 64L << 20;
 
     private static final long DAY_MILLIS = TimeUnit.DAYS.toMillis(1);
 
@@ -53,13 +63,18 @@ final class WitnessSelector {
     private final Budget guestsBudget = new Budget();
     private boolean hasMembers;
 
+    /** By worker id, the lent memory that its shards leave free; filled on demand. */
+    private final Map<String, Long> freeBytes = new TreeMap<>();
+
     /** The downloads that are left for the checks of members' workers, or for those of guests'. */
     private static final class Budget {
         double bytes = MIN_DAILY_BYTES;
+        double maxDebtBytes;
 
         void refill(double placedBytes, long elapsedMillis) {
             double daily = Math.max(MIN_DAILY_BYTES, placedBytes / BYTES_PER_DOWNLOAD);
             bytes = Math.min(daily, bytes + daily * elapsedMillis / DAY_MILLIS);
+            maxDebtBytes = MAX_DEBT_SHARE * placedBytes;
         }
     }
 
@@ -75,6 +90,7 @@ final class WitnessSelector {
 
     void update(PoolState newState, long newMillis) {
         state = newState;
+        freeBytes.clear();
         long elapsed = nowMillis == Long.MIN_VALUE ? 0 : newMillis - nowMillis;
         membersBudget.refill(placedBytes(false), elapsed);
         guestsBudget.refill(placedBytes(true), elapsed);
@@ -156,7 +172,11 @@ final class WitnessSelector {
                         Comparator.comparing((Map.Entry<HeldShard, Boolean> unit) ->
                                         !unit.getKey().equals(subject.recheck))
                                 .thenComparing(unit -> !unit.getValue())
-                                .thenComparing(unit -> subject.isConfirmed(unit.getKey())))
+                                .thenComparing(unit -> subject.isConfirmed(unit.getKey()))
+                                .thenComparing(unit ->
+                                        bytes(unit.getKey())
+                                                > budget(subject).bytes
+                                                        + budget(subject).maxDebtBytes))
                 .map(Map.Entry::getKey);
     }
 
@@ -204,7 +224,46 @@ final class WitnessSelector {
         LayerCheck.Kind kind = kindOf(subject);
         boolean guestsSuffice =
                 kind == LayerCheck.Kind.ROUTINE || kind == LayerCheck.Kind.GUESTS_ONLY;
-        return witnesses(subject, layers).filter(worker -> guestsSuffice || !worker.stranger);
+        return witnesses(subject, layers)
+                .filter(worker -> guestsSuffice || !worker.stranger)
+                .filter(worker -> !isOptional(subject) || canAfford(worker, layers));
+    }
+
+    /** True for the check of a member's serving worker that nothing speaks against. */
+    private boolean isOptional(CheckedWorker subject) {
+        return !subject.stranger
+                && subject.cleared
+                && !subject.suspected
+                && subject.recheck == null;
+    }
+
+    private boolean canAfford(CheckedWorker witness, HeldShard layers) {
+        return hasRoom(witness, layers)
+                && (membersBudget.bytes > -membersBudget.maxDebtBytes || has(witness, layers));
+    }
+
+    /** True if the layers fit into the lent memory beside the worker's own shards. */
+    private boolean hasRoom(CheckedWorker worker, HeldShard layers) {
+        return bytes(layers)
+                <= RUNTIME_BYTES + freeBytes.computeIfAbsent(worker.id, _ -> freeBytes(worker));
+    }
+
+    private long freeBytes(CheckedWorker worker) {
+        long hostBytes = Objects.requireNonNull(state.workers().get(worker.id)).memoryBytes();
+        long lentBytes = hostBytes + worker.presence.gpus().bytes();
+        long usedBytes = 0;
+        for (AssignedShard shard : state.placement().of(worker.id)) {
+            ModelRecord model = state.models().get(shard.modelId());
+            if (model != null) {
+                ModelFootprint footprint = model.footprint();
+                usedBytes +=
+                        footprint.memoryBytes(
+                                shard.span(),
+                                shard.kvCells(),
+                                footprint.modeFor(shard.span(), shard.kvCells(), lentBytes));
+            }
+        }
+        return Math.clamp(lentBytes - usedBytes, 0, hostBytes);
     }
 
     /** A guest's machines do not vouch for each other. */
@@ -244,6 +303,10 @@ final class WitnessSelector {
                 new ArrayList<>(
                         witnesses(subject, layers)
                                 .filter(worker -> check.mayAsk(witness(worker)))
+                                .filter(worker ->
+                                        !isOptional(subject)
+                                                || check.hasAccuser()
+                                                || canAfford(worker, layers))
                                 .toList());
         Collections.shuffle(candidates, random);
         boolean mayDownload = check.needsMember() || budget(subject).bytes > 0;
@@ -253,6 +316,7 @@ final class WitnessSelector {
                                         subject.stranger
                                                 && (worker.stranger
                                                         || !(mayDownload || has(worker, layers))))
+                                .thenComparing(worker -> !hasRoom(worker, layers))
                                 .thenComparing(worker -> worker.account.equals(subject.account))
                                 .thenComparing(worker -> worker.stranger && !worker.cleared)
                                 .thenComparing(worker ->

@@ -6,19 +6,23 @@ import coop.sahkar.coordinator.liveness.CheckBoard;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
+import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class LayerAuditorTest {
     @ParameterizedTest
-    @ValueSource(ints = {0, 2, 5})
-    void aWorkerThatFailsItsSelfTestHasToPassThatLayer(int layer) {
+    @CsvSource({"0, 60000", "2, 60000", "5, 60000", "2, 0"})
+    void aWorkerThatFailsItsSelfTestHasToPassThatLayer(int layer, String auditInterval) {
         AuditedPool pool = new AuditedPool(1, 1);
+        Command.Setting audits = new Command.Setting("pool.audit_interval_millis", auditInterval);
+        assertThat(pool.log.propose(new Command.ChangePolicy(List.of(audits), List.of())))
+                .isEmpty();
         AtomicLong now = new AtomicLong();
         Liveness liveness = new Liveness(pool.log, new LeaseTable(0), now::get);
         LayerAuditor auditor = new LayerAuditor(liveness, new AuditCounts(), new Random(1));

@@ -45,7 +45,7 @@ final class HostedShard {
     // Copied from the state machine after its effects were performed; see update().
     volatile ShardPhase phase = ShardPhase.FETCHING;
     volatile String failure = "";
-    long memoryBytes;
+    volatile long memoryBytes;
 
     /** The rows computed at the last tick of its drain; -1 before the first. */
     private long drainRows = -1;
@@ -102,6 +102,11 @@ final class HostedShard {
     /** Ends a load that is under way, since a large shard takes minutes. */
     void cancelLoad() {
         abandoned = true;
+    }
+
+    boolean isOutgoing() {
+        ShardPhase current = phase;
+        return current == ShardPhase.DRAINING || current == ShardPhase.DRAINED;
     }
 
     boolean isLoadCancelled() {

@@ -56,7 +56,7 @@ public final class LoadTests {
     private final Path log;
     private final int threads;
 
-    /** Tests run one at a time, since their memory is not counted. */
+    /** Tests run one at a time, since each maps a whole model. */
     private final ReentrantLock running = new ReentrantLock();
 
     /** Guarded by {@link #running}. */
@@ -64,6 +64,12 @@ public final class LoadTests {
 
     /** The reasons, by model id. Guarded by this. */
     private final SequencedMap<String, String> failures = new LinkedHashMap<>();
+
+    /** Holds a test back while its memory is in use. */
+    @FunctionalInterface
+    interface Room {
+        void await(long bytes) throws InterruptedException;
+    }
 
     private sealed interface Result {}
 
@@ -130,7 +136,7 @@ public final class LoadTests {
      * @throws java.util.concurrent.CancellationException if cancelled
      */
     Optional<LoadTest.Sizes> test(
-            GgufManifest manifest, Path file, int kvCells, Cancellation cancellation)
+            GgufManifest manifest, Path file, int kvCells, Room room, Cancellation cancellation)
             throws StoreException, InterruptedException {
         if (!UntestedArchitectures.contains(manifest.architecture())) {
             return Optional.empty();
@@ -142,6 +148,7 @@ public final class LoadTests {
             if (known.isPresent()) {
                 return known;
             }
+            room.await(manifest.fileBytes());
             return switch (run(manifest, file, kvCells, cancellation)) {
                 case Passed(LoadTest.Sizes sizes) -> {
                     passes.add(manifest.id(), kvCells, sizes);

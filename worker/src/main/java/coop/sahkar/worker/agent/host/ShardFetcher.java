@@ -102,9 +102,16 @@ public final class ShardFetcher {
         this.sourceConnector = sourceConnector;
     }
 
-    /** Fetches a shard and reports the outcome; reports nothing if cancelled. */
+    /**
+     * Fetches a shard and reports the outcome; reports nothing if cancelled.
+     *
+     * @param room returns once a load test may take the shard's memory
+     */
     void fetch(
-            HostedShard shard, FetchListener listener, BiConsumer<HostedShard, String> onFailure) {
+            HostedShard shard,
+            LoadTests.Room room,
+            FetchListener listener,
+            BiConsumer<HostedShard, String> onFailure) {
         try {
             GgufManifest manifest = manifests.get(shard.key().modelId());
             boolean mtp = shard.spec.mtp() && options.mtp();
@@ -136,7 +143,7 @@ public final class ShardFetcher {
                             shard.spec.sources(),
                             progress,
                             shard.cancellation);
-            ShardSize size = measure(shard, manifest, stored, planned);
+            ShardSize size = measure(shard, manifest, stored, planned, room);
             ChatTemplate template = chatTemplate(shard, stored);
             StoredFile projector = fetchProjector(shard, manifest, stored);
             listener.onFetched(shard, new Fetched(manifest, stored, size, template, projector));
@@ -158,10 +165,14 @@ public final class ShardFetcher {
 
     /** Corrects the planned size of a model that needs a load test, and records the result. */
     private ShardSize measure(
-            HostedShard shard, GgufManifest manifest, StoredFile stored, ShardSize planned)
+            HostedShard shard,
+            GgufManifest manifest,
+            StoredFile stored,
+            ShardSize planned,
+            LoadTests.Room room)
             throws StoreException, InterruptedException {
         Optional<LoadTest.Sizes> sizes =
-                loadTest(manifest, stored, planned.kvCells(), shard.cancellation);
+                loadTest(manifest, stored, planned.kvCells(), room, shard.cancellation);
         if (sizes.isEmpty()) {
             return planned;
         }
@@ -177,10 +188,14 @@ public final class ShardFetcher {
 
     /** Unpins the file unless it passes, or needs no test. */
     private Optional<LoadTest.Sizes> loadTest(
-            GgufManifest manifest, StoredFile stored, int kvCells, Cancellation cancellation)
+            GgufManifest manifest,
+            StoredFile stored,
+            int kvCells,
+            LoadTests.Room room,
+            Cancellation cancellation)
             throws StoreException, InterruptedException {
         try {
-            return loadTests.test(manifest, stored.path(), kvCells, cancellation);
+            return loadTests.test(manifest, stored.path(), kvCells, room, cancellation);
         } catch (StoreException | InterruptedException | RuntimeException e) {
             stored.close();
             throw e;
@@ -296,7 +311,7 @@ public final class ShardFetcher {
         try (TunneledSources sources = sourceConnector.apply(sourceAddresses)) {
             StoredFile stored =
                     store.obtainForCheck(manifest, layers, sources.addresses(), cancellation);
-            var _ = loadTest(manifest, stored, ShardSize.MIN_KV_CELLS, cancellation);
+            var _ = loadTest(manifest, stored, ShardSize.MIN_KV_CELLS, _ -> {}, cancellation);
             return stored;
         }
     }
@@ -318,7 +333,7 @@ public final class ShardFetcher {
             StoredFile stored =
                     obtain(manifest, all, false, spec.sources(), FetchProgress.NONE, cancellation);
             ModelFootprint measured =
-                    loadTest(manifest, stored, ShardSize.MIN_KV_CELLS, cancellation)
+                    loadTest(manifest, stored, ShardSize.MIN_KV_CELLS, _ -> {}, cancellation)
                             .map(sizes -> sizes.applyTo(footprint))
                             .orElse(footprint);
             return new FetchedDraft(

@@ -443,7 +443,22 @@ public final class ShardHost implements AutoCloseable {
         LOG.info("fetching {}", shard.key().description());
         Thread.ofVirtual()
                 .name("fetch-" + shard.key().span())
-                .start(() -> fetcher.fetch(shard, this::onFetched, this::postFailure));
+                .start(() ->
+                        fetcher.fetch(
+                                shard,
+                                bytes -> awaitRoom(shard, bytes),
+                                this::onFetched,
+                                this::postFailure));
+    }
+
+    /** Called on the fetch thread. Waits for the memory that outgoing shards are about to free. */
+    private void awaitRoom(HostedShard shard, long bytes) throws InterruptedException {
+        while (snapshot.stream().anyMatch(HostedShard::isOutgoing)
+                && snapshot.stream().mapToLong(other -> other.memoryBytes).sum() + bytes
+                        > options.lentBytes()) {
+            shard.cancellation.throwIfCancelled();
+            time.sleep(TICK_MILLIS, TimeUnit.MILLISECONDS);
+        }
     }
 
     /** Called on the fetch thread when the file is on disk. */
