@@ -17,8 +17,8 @@ import java.util.Optional;
  */
 public record BetterBackend(String backend, String card, long bytes, boolean required) {
     /**
-     * Returns the first of some backends that can run here, unless it is installed or is only for
-     * the CPU.
+     * Returns the first of some backends that can run here, unless it is installed. For the CPU,
+     * any downloaded release will do.
      *
      * @param home the distribution's folder
      */
@@ -57,18 +57,31 @@ public record BetterBackend(String backend, String card, long bytes, boolean req
                 // A CUDA release has Vulkan too.
                 .filter(best ->
                         required
-                                || !(best.backend.equals("cpu")
+                                || !((best.isForCpu() && !installed.isEmpty())
                                         || installed.startsWith(best.backend)
                                         || installed.startsWith("cuda")));
     }
 
+    /** True if it is no faster than the bundled release, and only can do more. */
+    public boolean isForCpu() {
+        return backend.equals("cpu") && !required;
+    }
+
     public String question() {
+        if (isForCpu()) {
+            return "Download the llama.cpp that reads images and runs newer models (%s)?"
+                    .formatted(ByteSizes.format(bytes));
+        }
         return "Download llama.cpp with %s for %s (%s)?"
                 .formatted(LlamaInstaller.title(backend), card, ByteSizes.format(bytes));
     }
 
     /** Says what a worker does without it. */
     public String notice() {
+        if (isForCpu()) {
+            return "The bundled llama.cpp reads no images, and lacks the newest architectures; 'sahkar llama' downloads one that has them (%s)."
+                    .formatted(ByteSizes.format(bytes));
+        }
         return "%s, because llama.cpp with %s is not installed; 'sahkar llama' downloads it (%s)."
                 .formatted(
                         required

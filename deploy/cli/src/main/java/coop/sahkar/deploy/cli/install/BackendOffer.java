@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.install;
 
+import coop.sahkar.base.LlamaArchive;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -27,7 +28,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
 /**
- * Offers the GPU's backend before a command starts workers. A pool's installer downloads it
+ * Offers a better llama.cpp before a command starts workers. A pool's installer downloads it
  * unasked.
  */
 public final class BackendOffer {
@@ -44,7 +45,7 @@ public final class BackendOffer {
             arity = "1",
             paramLabel = "yes|no",
             description =
-                    "Whether to download the llama.cpp that suits this machine's GPU, such as CUDA's, if it is missing. Default: ask once in a terminal; otherwise no, unless a worker cannot run without it.")
+                    "Whether to download the llama.cpp that suits this machine, such as CUDA's or one that reads images, if it is missing. Default: ask once in a terminal; otherwise no, unless a worker cannot run without it.")
     private @Nullable Boolean download;
 
     /**
@@ -54,11 +55,11 @@ public final class BackendOffer {
      */
     public void run(boolean usesGpu, Consumer<String> note) throws InterruptedException {
         Path home = SahkarHome.folderOrNull();
-        if (home == null || !Machine.mayHaveGpus()) {
+        if (home == null) {
             return;
         }
         GpuDrivers drivers = GpuDrivers.detect();
-        String chosen = usesGpu ? configuredBackend() : "cpu";
+        String chosen = usesGpu && Machine.mayHaveGpus() ? configuredBackend() : "cpu";
         List<String> backends = chosen.equals("auto") ? drivers.backends() : List.of(chosen);
         if (chosen.equals("auto")) {
             drivers.driverAdvice().ifPresent(note);
@@ -69,6 +70,10 @@ public final class BackendOffer {
                                             .formatted(backends.getFirst(), reason)));
         }
         Optional<BetterBackend> better = BetterBackend.find(home, drivers, backends);
+        if (better.filter(BetterBackend::isForCpu).isPresent()
+                && "off".equals(System.getenv(LlamaArchive.MIRROR_VARIABLE))) {
+            return;
+        }
         try {
             if (better.isPresent()
                     && (download == null ? ask(better.get(), home, note) : download)) {
