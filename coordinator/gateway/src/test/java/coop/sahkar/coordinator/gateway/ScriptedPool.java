@@ -216,6 +216,18 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         endpoints.put(worker, endpoint);
     }
 
+    /** Makes an account the proven owner of a worker. */
+    public void lend(String account, String worker) {
+        NodeRecord node =
+                new NodeRecord(
+                        coop.sahkar.proto.tls.Role.WORKER, worker, 1, new Encoded(new byte[1]), 0);
+        log.raiseFeatureLevel();
+        log.propose(new Command.EnrolNode(node.withOwner(account), ""))
+                .ifPresent(refused -> {
+                    throw new AssertionError(refused.message());
+                });
+    }
+
     synchronized void remove(String worker) {
         endpoints.remove(worker);
     }

@@ -12,9 +12,11 @@ import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Ticket;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -291,7 +293,7 @@ public final class AdmissionController {
         Optional<Waiter<Entry>> next = queue.next(skipped);
         while (next.isPresent()) {
             Entry entry = next.get().item();
-            Problem rejection = tryAdmit(next.get(), entry, replies);
+            Problem rejection = tryAdmit(next.get(), true, replies);
             if (rejection != null) {
                 full.put(entry.lane(), rejection);
                 skipped.addAll(
@@ -320,14 +322,20 @@ public final class AdmissionController {
             for (Waiter<Entry> waiter : queue.inLane(blocked.lane())) {
                 boolean small =
                         waiter.item().kvCells() <= blocked.kvCells() / OVERTAKING_SIZE_RATIO;
-                if (small && tryAdmit(waiter, waiter.item(), replies) != null) {
+                if (small && tryAdmit(waiter, false, replies) != null) {
                     return;
                 }
             }
         }
     }
 
-    private @Nullable Problem tryAdmit(Waiter<Entry> waiter, Entry entry, List<Reply> replies) {
+    /**
+     * Admits a request, or one that goes before it; otherwise returns why it has to wait.
+     *
+     * @param inTurn false if it overtakes others, and so gives way to no donor
+     */
+    private @Nullable Problem tryAdmit(Waiter<Entry> waiter, boolean inTurn, List<Reply> replies) {
+        Entry entry = waiter.item();
         Problem full = admitted.containsKey(entry.applicant()) ? null : checkRunning(entry.flow());
         if (full != null) {
             return full;
@@ -345,7 +353,78 @@ public final class AdmissionController {
                 return problem;
             }
         }
+        if (inTurn
+                && result instanceof RouteResult.Found(var route)
+                && !admitted.containsKey(entry.applicant())) {
+            Optional<Waiter<Entry>> donor = waitingDonor(entry, route.ticket().ticket());
+            if (donor.isPresent()) {
+                pool.routes().release(route.ticket().ticket());
+                if (admitDonor(donor.get(), now, replies)) {
+                    return null;
+                }
+                result = BudgetRouting.selectRoute(pool, entry.request());
+                if (result instanceof RouteResult.NoRoute(var problem, var _)
+                        && shouldWait(entry, problem)) {
+                    return problem;
+                }
+            }
+        }
         queue.markServed(waiter, now);
+        onAdmitted(entry, result, now, replies);
+        return null;
+    }
+
+    /**
+     * Returns the request of a donor whose machine is on another request's route, and who may go
+     * first. A guest never goes before a member.
+     */
+    private Optional<Waiter<Entry>> waitingDonor(Entry entry, Ticket route) {
+        if (queue.size() == 1) {
+            return Optional.empty();
+        }
+        List<String> donors = donorsOf(route);
+        return donors.stream()
+                .filter(_ -> !donors.contains(entry.flow().account()))
+                .flatMap(account ->
+                        queue
+                                .nextEarly(
+                                        account,
+                                        own ->
+                                                own.item()
+                                                                .request()
+                                                                .model()
+                                                                .equals(entry.request().model())
+                                                        && (entry.flow().guest()
+                                                                || !own.flow().guest()))
+                                .stream())
+                .findFirst();
+    }
+
+    private List<String> donorsOf(Ticket route) {
+        WorkerStandings standings = pool.standings();
+        return route.stages().stream()
+                .flatMap(stage -> standings.owner(stage.workerId()).stream())
+                .toList();
+    }
+
+    /** Admits a request before its turn, if it gets a route through one of its donor's machines. */
+    private boolean admitDonor(Waiter<Entry> waiter, long now, List<Reply> replies) {
+        Entry entry = waiter.item();
+        if (!(BudgetRouting.selectRoute(pool, entry.request())
+                instanceof RouteResult.Found found)) {
+            return false;
+        }
+        Ticket route = found.route().ticket().ticket();
+        if (!donorsOf(route).contains(entry.flow().account())) {
+            pool.routes().release(route);
+            return false;
+        }
+        queue.markServedEarly(waiter, now);
+        onAdmitted(entry, found, now, replies);
+        return true;
+    }
+
+    private void onAdmitted(Entry entry, RouteResult result, long now, List<Reply> replies) {
         // A requeued request is no progress: its workers may turn out to be full again.
         if (entry.preempted() || !admitted.containsKey(entry.applicant())) {
             admit(new Entry(entry.applicant(), entry.flow(), entry.request(), now));
@@ -354,7 +433,6 @@ public final class AdmissionController {
             }
         }
         replies.add(new Reply(entry.applicant(), result));
-        return null;
     }
 
     /** Resumed generations can take guests above their share; the excess costs members nothing. */

@@ -36,6 +36,9 @@ import org.jspecify.annotations.Nullable;
  * finish tag is one cost above that of its flow's previous request, or of the request served last,
  * and the lowest tag goes first. So a chat overtakes the account's batch, but cannot starve it.
  *
+ * <p>An account may {@linkplain #markServedEarly take its next turn early}, and then waits that
+ * much longer for the following one. So going first shortens a wait, and never raises a share.
+ *
  * <p>If a lane has no capacity for the next request, later requests for that lane wait too, so that
  * small requests cannot starve a large one, unless the caller admits them out of order. Other lanes
  * are unaffected.
@@ -116,6 +119,9 @@ final class AdmissionQueue<T> {
                         Comparator.comparingLong((AccountQueue<T> queue) -> queue.pass)
                                 .thenComparingLong(queue -> queue.arrival));
         private long servedPass;
+
+        /** By account, the pass of a turn that it took early and that is not due yet. */
+        private final SortedMap<String, Long> earlyPasses = new TreeMap<>();
     }
 
     /** One account's requests and its pass, which orders the accounts. */
@@ -209,7 +215,9 @@ final class AdmissionQueue<T> {
 
     private void schedule(AccountQueue<T> queue) {
         queue.stride = MAX_STRIDE / Math.max(1, weights.applyAsInt(queue.account));
-        queue.pass = queue.schedule.servedPass + queue.stride;
+        queue.pass =
+                queue.schedule.earlyPasses.getOrDefault(queue.account, queue.schedule.servedPass)
+                        + queue.stride;
         queue.arrival = arrivals++;
         byAccount.put(queue.account, queue);
         queue.schedule.byPass.add(queue);
@@ -223,6 +231,13 @@ final class AdmissionQueue<T> {
     private void remove(AccountQueue<T> queue) {
         byAccount.remove(queue.account);
         queue.schedule.byPass.remove(queue);
+    }
+
+    /** Returns an account's first matching request, unless it has taken its next turn already. */
+    Optional<Waiter<T>> nextEarly(String account, Predicate<Waiter<T>> wanted) {
+        return Optional.ofNullable(byAccount.get(account))
+                .filter(queue -> !queue.schedule.earlyPasses.containsKey(account))
+                .flatMap(queue -> queue.waiters().filter(wanted).findFirst());
     }
 
     /** Returns the accounts in the order of service, with all guests at the guests' next turn. */
@@ -295,15 +310,31 @@ final class AdmissionQueue<T> {
 
     /** Removes an admitted request and advances its account's pass. */
     void markServed(Waiter<T> waiter, long nowMillis) {
+        markServed(waiter, false, nowMillis);
+    }
+
+    /** Like {@link #markServed}, for a request from {@link #nextEarly}. */
+    void markServedEarly(Waiter<T> waiter, long nowMillis) {
+        markServed(waiter, true, nowMillis);
+    }
+
+    private void markServed(Waiter<T> waiter, boolean early, long nowMillis) {
         @Nullable AccountQueue<T> queue = byAccount.get(waiter.flow().account());
         if (queue == null || !queue.markServed(waiter)) {
             throw new IllegalStateException("the served request is not in the queue");
         }
         lanes.remove(waiter.lane());
-        queue.schedule.servedPass = Math.max(queue.schedule.servedPass, queue.pass);
+        if (early) {
+            queue.schedule.earlyPasses.put(queue.account, queue.pass);
+        } else {
+            queue.schedule.servedPass = Math.max(queue.schedule.servedPass, queue.pass);
+        }
         if (queue.schedule == guests) {
             members.servedPass = Math.max(members.servedPass, guestsStart + queue.stride);
             scheduleGuests();
+        }
+        for (Schedule<T> schedule : List.of(members, guests)) {
+            schedule.earlyPasses.values().removeIf(pass -> pass <= schedule.servedPass);
         }
         remove(queue);
         if (!queue.requests.isEmpty()) {

@@ -13,9 +13,14 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.testing.ManualTime;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class AdmissionControllerTest {
     @Test
@@ -111,6 +116,42 @@ class AdmissionControllerTest {
             pool.freeKvCells = 1000;
             time.advance(poll);
             assertThat(routed).endsWith("chat", "paused", "later chat");
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "a, false, donor asha bela",
+        "elsewhere, false, asha bela donor",
+        "a, true, asha bela donor"
+    })
+    void aDonorGoesFirstOnARouteThroughTheirMachineButNoGuestBeforeAMember(
+            String machine, boolean isGuest, String order) {
+        try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
+            ScriptedPool pool = new ScriptedPool(time);
+            pool.add("a", "127.0.0.1:1");
+            pool.lend("donor", machine);
+            pool.maxConcurrent = 1;
+            pool.maxWaiting = 10;
+            AdmissionController admission =
+                    new AdmissionController(
+                            pool, time.newScheduler("admission"), time::monotonicMillis);
+            Map<String, AdmissionController.Applicant> applicants = new LinkedHashMap<>();
+            List<String> routed = new ArrayList<>();
+            for (String account : List.of("running", "asha", "bela", "donor")) {
+                AdmissionController.Applicant applicant = _ -> routed.add(account);
+                applicants.put(account, applicant);
+                admission.enqueue(
+                        applicant,
+                        isGuest && account.equals("donor") ? guest(account) : flow(account),
+                        RouteQuery.newSession(ScriptedPool.NAME, 1));
+            }
+
+            for (int i = 0; i < 3; i++) {
+                admission.release(Objects.requireNonNull(applicants.get(routed.getLast())));
+            }
+
+            assertThat(String.join(" ", routed)).isEqualTo("running " + order);
         }
     }
 

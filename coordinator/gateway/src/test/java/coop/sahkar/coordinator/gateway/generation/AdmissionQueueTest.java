@@ -80,6 +80,30 @@ class AdmissionQueueTest {
     }
 
     @Test
+    void aTurnTakenEarlyRaisesNoShare() {
+        for (int i = 0; i < 20; i++) {
+            add("a" + i, "m");
+            add("b" + i, "m");
+        }
+        String donor = queue.inLane("m").getLast().flow().account();
+        List<String> served = new ArrayList<>();
+
+        while (served.size() < 20) {
+            Optional<Waiter<String>> early = queue.nextEarly(donor, _ -> true);
+            Waiter<String> next = early.or(() -> queue.next(Set.of())).orElseThrow();
+            if (early.isPresent()) {
+                queue.markServedEarly(next, 0);
+            } else {
+                queue.markServed(next, 0);
+            }
+            served.add(next.flow().account());
+        }
+
+        assertThat(served.getFirst()).isEqualTo(donor);
+        assertThat(served).filteredOn(donor::equals).hasSize(10);
+    }
+
+    @Test
     void servedAccountMovesBehindWaitingOnes() {
         add("a1", "m");
         add("b1", "m");
