@@ -397,15 +397,44 @@ public final class AccountService extends AdminServiceBase {
     }
 
     /**
-     * Schedules a model's withdrawal, which gives its users notice.
+     * Schedules a model's withdrawal, which gives its users notice. The holder of a name takes the
+     * other versions with it, or the name would fall back to them.
      *
      * @param name the model's id or unambiguous name
      * @param delayMillis the delay from now; empty for the policy's notice period
      */
     public ModelRecord scheduleWithdrawal(Caller caller, String name, OptionalLong delayMillis) {
-        long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
-        long now = unixMillis.getAsLong();
         ModelRecord model = resolveModel(name);
+        long now = unixMillis.getAsLong();
+        long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
+        long deadline =
+                now
+                        + Math.clamp(
+                                delayMillis.orElse(noticeMillis),
+                                noticeMillis,
+                                Math.max(noticeMillis, MAX_NOTICE_MILLIS));
+        ModelRecord withdrawn = withdraw(caller, model, delayMillis, now);
+        for (ModelRecord other : log.state().models().values()) {
+            if (model.phase().hasName()
+                    && !other.phase().hasName()
+                    && other.manifest().name().equals(model.manifest().name())
+                    && (other.withdrawnAtMillis() == 0 || other.withdrawnAtMillis() > deadline)) {
+                var _ =
+                        withdraw(
+                                caller,
+                                other,
+                                other.phase().isIncomplete()
+                                        ? OptionalLong.empty()
+                                        : OptionalLong.of(deadline - now),
+                                now);
+            }
+        }
+        return withdrawn;
+    }
+
+    private ModelRecord withdraw(
+            Caller caller, ModelRecord model, OptionalLong delayMillis, long now) {
+        long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
         if (model.phase().isIncomplete()
                 && !log.state().membersGovern()
                 && (delayMillis.isEmpty() || delayMillis.getAsLong() < noticeMillis)) {
@@ -414,7 +443,7 @@ public final class AccountService extends AdminServiceBase {
             return model.withWithdrawalAt(now);
         }
         long effectiveDelay = Math.clamp(delayMillis.orElse(noticeMillis), 0, MAX_NOTICE_MILLIS);
-        return setWithdrawalTime(caller, name, now, now + effectiveDelay);
+        return setWithdrawalTime(caller, model.id(), now, now + effectiveDelay);
     }
 
     public ModelRecord cancelWithdrawal(Caller caller, String name) {
