@@ -52,6 +52,7 @@ class DocumentationTest {
     private static final Set<String> FOREIGN_OPTIONS =
             Set.of(
                     "--server",
+                    "--add-host",
                     "--build-arg",
                     "--download-java",
                     "--no-start",

@@ -315,6 +315,56 @@ class HomePoolIT {
     }
 
     @Test
+    void theOwnerTakesBackModelsAndAPortAndAContainerReachesThePool() throws Exception {
+        Machine desktop = internet.addHome("desktop");
+        Path file = Files.copy(Distribution.bundledModel(), desktop.home().resolve("first.gguf"));
+        Node home = desktop.sahkar("home", file, "--no-worker");
+        awaitOutput(home, "Published as");
+        assertThat(desktop.succeed("models")).contains("is still being added");
+        assertThat(desktop.succeed("models", "rm", file)).contains("Stopped adding");
+        assertThat(desktop.succeed("models"))
+                .contains("No models yet")
+                .doesNotContain("being added");
+        stop(home);
+
+        home = desktop.sahkar("home", "USER/REPO/wrong.gguf");
+        awaitOutput(home, "the next start tries again");
+        stop(home);
+        assertThat(desktop.succeed("models", "rm", "wrong")).contains("Stopped adding");
+        home = desktop.sahkar("home", "--lend");
+        awaitOutput(home, "Attached");
+        assertThat(home.output()).doesNotContain("Resuming");
+        stop(home);
+
+        internet.configure(
+                "desktop",
+                "ip link add docker0 type veth peer name guest",
+                "ip addr add 172.17.0.1/16 dev docker0",
+                "ip link set guest up",
+                "ip link set docker0 up");
+        home = desktop.sahkar("home", file, "--port", "8443", "--ollama", "yes");
+        awaitOutput(home, "Chat at");
+        assertThat(home.output())
+                .contains("http://host.docker.internal:7311")
+                .doesNotContain(":7313");
+        assertThat(
+                        desktop.run(
+                                "curl",
+                                "-s",
+                                "--connect-to",
+                                "::172.17.0.1:",
+                                "http://host.docker.internal:7311/api/tags"))
+                .contains("first:latest");
+
+        desktop.succeed("publish", file, "--replace", "--chat-template", "chatml");
+        assertThat(desktop.succeed("models", "rm", "first")).contains("Removed");
+        Node chat = desktop.sahkar("chat", "--model", "first", QUESTION);
+        assertThat(TestInternet.awaitExit(chat)).as(chat::output).isNotZero();
+        await().untilAsserted(
+                        () -> assertThat(desktop.succeed("models")).contains("No models yet"));
+    }
+
+    @Test
     void aLineThatDropsLargePacketsIsNamedByTheErrorTheWorkerAndDoctor() throws Exception {
         PublicPool pool =
                 new PublicPool(

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import com.linecorp.armeria.common.util.TlsEngineType;
 import com.linecorp.armeria.server.ServerBuilder;
+import coop.sahkar.base.net.ContainerBridges;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.tls.HandshakeLimiter;
 import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
@@ -54,6 +55,12 @@ final class GatewayTls {
                             options.localAddress().getHostString(),
                             options.localAddress().getPort())
                     .forEach(builder::http);
+            if (options.home() != null) {
+                int port = options.localAddress().getPort();
+                ContainerBridges.addresses().stream()
+                        .map(address -> new InetSocketAddress(address, port))
+                        .forEach(builder::http);
+            }
         }
         builder.childChannelPipelineCustomizer(pipeline -> {
             if (pipeline.get(SniHandler.class) == null) {

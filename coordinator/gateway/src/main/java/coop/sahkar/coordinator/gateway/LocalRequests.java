@@ -4,10 +4,12 @@ import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.RequestHeaders;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.base.net.ContainerBridges;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
+import java.util.Locale;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -23,13 +25,34 @@ final class LocalRequests {
 
     /** Only a proxy binds another loopback address than the usual ones. */
     static boolean isLocal(InetAddress peer, RequestHeaders headers, TrustedProxies proxies) {
+        return isLoopback(peer)
+                && LOOPBACK_HOST.matcher(String.valueOf(headers.authority())).matches()
+                && isDirect(peer, headers, proxies);
+    }
+
+    /** Docker Desktop forwards a container's connection over loopback, and Linux over a bridge. */
+    static boolean isLocalContainer(
+            InetAddress peer, RequestHeaders headers, TrustedProxies proxies) {
+        String host =
+                String.valueOf(headers.authority())
+                        .replaceFirst(":\\d+$", "")
+                        .toLowerCase(Locale.ROOT);
+        return ContainerBridges.HOST_NAMES.contains(host)
+                && (isLoopback(peer) || ContainerBridges.contain(peer))
+                && isDirect(peer, headers, proxies);
+    }
+
+    private static boolean isLoopback(InetAddress peer) {
+        return peer.equals(NetUtil.LOCALHOST4) || peer.equals(NetUtil.LOCALHOST6);
+    }
+
+    private static boolean isDirect(
+            InetAddress peer, RequestHeaders headers, TrustedProxies proxies) {
         String origin = headers.get(HttpHeaderNames.ORIGIN, "");
         boolean fromOtherSite =
                 origin.equals("null")
                         || (origin.startsWith("http") && !LOOPBACK_HOST.matcher(origin).matches());
-        return (peer.equals(NetUtil.LOCALHOST4) || peer.equals(NetUtil.LOCALHOST6))
-                && !proxies.contains(peer)
-                && LOOPBACK_HOST.matcher(String.valueOf(headers.authority())).matches()
+        return !proxies.contains(peer)
                 && !fromOtherSite
                 && Stream.of(
                                 "forwarded",
@@ -48,14 +71,13 @@ final class LocalRequests {
     static void addOllamaKey(ServiceRequestContext context, GatewayOptions options) {
         HttpRequest request = context.request();
         GatewayOptions.Home home = options.home();
+        InetAddress peer = context.remoteAddress().getAddress();
         if (home != null
                 && !context.sessionProtocol().isTls()
                 && context.path().startsWith("/api/")
                 && !request.headers().contains(HttpHeaderNames.AUTHORIZATION)
-                && isLocal(
-                        context.remoteAddress().getAddress(),
-                        request.headers(),
-                        options.trustedProxies())) {
+                && (isLocal(peer, request.headers(), options.trustedProxies())
+                        || isLocalContainer(peer, request.headers(), options.trustedProxies()))) {
             home.ollamaKey()
                     .ifPresent(key ->
                             context.updateRequest(

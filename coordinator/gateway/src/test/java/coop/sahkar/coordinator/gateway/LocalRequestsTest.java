@@ -40,4 +40,27 @@ class LocalRequestsTest {
                 .as("from a trusted proxy's address")
                 .isFalse();
     }
+
+    @ParameterizedTest
+    @CsvSource({
+        "127.0.0.1, host.docker.internal:7311, accept, */*, true",
+        "127.0.0.1, host.containers.internal, accept, */*, true",
+        "192.0.2.7, host.docker.internal:7311, accept, */*, false",
+        "127.0.0.1, host.docker.internal.example.org, accept, */*, false",
+        "127.0.0.1, host.docker.internal:7311, x-forwarded-for, 192.0.2.7, false",
+        "127.0.0.1, host.docker.internal:7311, origin, https://example.org, false"
+    })
+    void aContainerCallsItsHostByName(
+            String peer, String host, String header, String value, boolean local) {
+        InetAddress address = InetAddress.ofLiteral(peer);
+        RequestHeaders headers =
+                RequestHeaders.builder(HttpMethod.POST, "/")
+                        .authority(host)
+                        .add(header, value)
+                        .build();
+
+        assertThat(LocalRequests.isLocalContainer(address, headers, TrustedProxies.NONE))
+                .isEqualTo(local);
+        assertThat(LocalRequests.isLocal(address, headers, TrustedProxies.NONE)).isFalse();
+    }
 }

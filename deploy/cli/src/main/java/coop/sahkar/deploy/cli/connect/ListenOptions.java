@@ -29,7 +29,7 @@ public final class ListenOptions {
             names = "--advertise",
             paramLabel = "HOST",
             description =
-                    "Host name that workers use to reach this machine. Default: the host of --listen, or the machine's host name for 0.0.0.0.")
+                    "Host name that workers use to reach this machine. Default: the host of --listen, or the machine's host name for 0.0.0.0; a worker remembers it until 'default'.")
     private @Nullable String advertised;
 
     public Endpoint listen() {
@@ -37,7 +37,7 @@ public final class ListenOptions {
     }
 
     public String advertised() {
-        return advertised == null
+        return advertised == null || isDefault(advertised)
                 ? listen().advertised().host()
                 : Endpoint.withoutWildcard(parseAdvertisedHost(advertised, listen().port()));
     }
@@ -60,6 +60,10 @@ public final class ListenOptions {
                     "Only workers of this machine can fetch from here. For others, add --listen %s:0 --expose-without-encryption."
                             .formatted(host));
         }
+    }
+
+    private static boolean isDefault(String text) {
+        return text.strip().matches("(?i)default|off");
     }
 
     /** Parses {@code --advertise} leniently: accepts a URL, or a port equal to the listen port. */
@@ -90,7 +94,9 @@ public final class ListenOptions {
                 SavedAddresses.resolve(folder, listen, List.of(), DEFAULT_LISTEN);
         if (advertised != null) {
             List<String> hosts =
-                    List.of(parseAdvertisedHost(advertised, addresses.listen().port()));
+                    isDefault(advertised)
+                            ? List.of()
+                            : List.of(parseAdvertisedHost(advertised, addresses.listen().port()));
             addresses = new SavedAddresses(addresses.listen(), hosts, addresses.restored());
         }
         listen = addresses.listen();

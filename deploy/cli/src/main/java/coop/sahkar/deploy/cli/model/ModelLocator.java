@@ -157,9 +157,8 @@ public final class ModelLocator {
                                                 .orElse("unspecified")));
                 return new Located(local, SidecarLocator.besideFile(file.get()));
             }
-            HubEndpoint hub = HubEndpoint.of(environment);
-            Optional<HubName> name = HubName.of(reference, String.valueOf(hub.address().getHost()));
-            if (name.isEmpty() || looksLikeFile(reference)) {
+            Optional<HubName> name = hubName(reference, environment);
+            if (name.isEmpty()) {
                 throw new CommandFailure(ExitCode.USAGE, notFoundMessage(reference, environment));
             }
             return openFromHub(name.get(), environment, note);
@@ -285,6 +284,23 @@ public final class ModelLocator {
         } catch (IOException | InvalidPathException e) {
             return Optional.empty();
         }
+    }
+
+    /** True if a reference can only mean a GGUF file, and there is none. Asks no hub. */
+    public static boolean isMissingFile(String reference, Map<String, String> environment) {
+        try {
+            return reference.toLowerCase(Locale.ROOT).endsWith(".gguf")
+                    && findLocalFile(reference, environment).isEmpty()
+                    && hubName(reference, environment).isEmpty();
+        } catch (IllegalArgumentException e) {
+            throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ".", e);
+        }
+    }
+
+    private static Optional<HubName> hubName(String reference, Map<String, String> environment) {
+        return HubName.of(
+                        reference, String.valueOf(HubEndpoint.of(environment).address().getHost()))
+                .filter(_ -> !looksLikeFile(reference));
     }
 
     /**

@@ -68,7 +68,7 @@ import picocli.CommandLine.Parameters;
             "",
             "A pool may offer more models than fit at once. A request loads its model, and idle models give way, least recently used first. A pinned model stays loaded.",
             "",
-            "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once. Every machine then deletes its layers, but never a publisher's own file.",
+            "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once, and so is one that 'sahkar home' is still adding. The other versions of its name go with it. Every machine then deletes its layers, but never a publisher's own file.",
             "",
             "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
             "",
@@ -171,7 +171,7 @@ public final class ModelsCommand extends Subcommand {
     @Mixin private OutputOption output = new OutputOption();
 
     @Override
-    public Integer call() throws InterruptedException {
+    public Integer call() throws IOException, InterruptedException {
         if (action != Action.DEFAULTS && (file || values.size() > 1)) {
             throw new CommandFailure(
                     ExitCode.USAGE, "Only defaults takes several values, or --file; see --help.");
@@ -187,7 +187,7 @@ public final class ModelsCommand extends Subcommand {
         return switch (action) {
             case LIST -> list();
             case DISK -> disk();
-            case RM, REMOVE, WITHDRAW -> updateWithdrawal(false);
+            case RM, REMOVE, WITHDRAW -> remove();
             case KEEP -> updateWithdrawal(true);
             case DRAFT -> setDraftModel();
             case CONTEXT -> setContextLength();
@@ -281,10 +281,18 @@ public final class ModelsCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private Path copiesFolder() {
+    private Path dataFolder() {
         return Objects.requireNonNullElseGet(
-                        operator.pool().data(), () -> XdgFolders.data(System.getenv()))
-                .resolve(StoredCopy.PARENT);
+                operator.pool().data(), () -> XdgFolders.data(System.getenv()));
+    }
+
+    private Path copiesFolder() {
+        return dataFolder().resolve(StoredCopy.PARENT);
+    }
+
+    /** The model that this machine's home pool is still adding, if the command is for that pool. */
+    private Optional<PendingModel> pendingModel() throws IOException {
+        return PendingModel.read(dataFolder()).filter(_ -> operator.pool().usesDefaultAddresses());
     }
 
     private int disk() {
@@ -465,6 +473,49 @@ public final class ModelsCommand extends Subcommand {
         return ExitCode.OK;
     }
 
+    /**
+     * Also takes back a model that {@code sahkar home} is adding, even while the pool is stopped.
+     */
+    private int remove() throws IOException {
+        requireModel();
+        PendingModel pending = pendingModel().filter(one -> one.resembles(model)).orElse(null);
+        if (pending == null) {
+            return updateWithdrawal(false);
+        }
+        List<ModelCoverage> published = publishedIfRunning();
+        List<ModelCoverage> named =
+                ModelNames.match(model, published, ModelCoverage::getModelId, _ -> true);
+        if (pending.isReference(model)
+                || named.isEmpty()
+                || named.stream().anyMatch(ModelCoverage::getFirstLoad)) {
+            PendingModel.delete(dataFolder());
+        }
+        if (!named.isEmpty()) {
+            return updateWithdrawal(false);
+        }
+        published.stream()
+                .filter(one ->
+                        one.getFirstLoad() && pending.resembles(ModelNames.of(one.getModelId())))
+                .map(one -> GiveNoticeRequest.newBuilder().setModel(one.getModelId()).build())
+                .forEach(request -> operator.call(stub -> stub.giveNotice(request)));
+        output.print(
+                out(),
+                () -> Json.object("cancelled", pending.reference()),
+                () -> "Stopped adding %s.".formatted(pending.reference()));
+        return ExitCode.OK;
+    }
+
+    private List<ModelCoverage> publishedIfRunning() {
+        try {
+            return operator.status().getModelsList();
+        } catch (CommandFailure failure) {
+            if (failure.exitCode() != ExitCode.UNREACHABLE) {
+                throw failure;
+            }
+            return List.of();
+        }
+    }
+
     private int updateWithdrawal(boolean cancel) {
         requireModel();
         GiveNoticeRequest.Builder request =
@@ -488,7 +539,13 @@ public final class ModelsCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private int list() {
+    private int list() throws IOException {
+        String adding =
+                pendingModel()
+                        .map(one ->
+                                "\n%1$s is still being added; 'sahkar models rm %1$s' stops that.\n"
+                                        .formatted(one.reference()))
+                        .orElse("");
         List<ModelInfo> models;
         try (InferenceClient client = operator.client()) {
             models = client.models();
@@ -505,6 +562,7 @@ public final class ModelsCommand extends Subcommand {
                         (models.isEmpty()
                                         ? "No models yet; publish one with 'sahkar publish FILE.gguf'.\n"
                                         : table(models, details, status))
+                                + adding
                                 + unpublishedCopies(status)
                                 + suggestions(status));
         return ExitCode.OK;

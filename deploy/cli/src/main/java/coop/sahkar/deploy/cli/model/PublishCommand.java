@@ -281,7 +281,7 @@ public final class PublishCommand extends Subcommand {
                         pool.addresses(), pool.publisherTransport(), modelId, this::note)
                 .ifPresent(layers ->
                         note(
-                                "Only one worker holds %s, so the model stops if it leaves. More workers or more memory would add a second copy."
+                                "There is no second copy of %s, so the model stops if a worker that holds them leaves. More workers or more memory would add one."
                                         .formatted(layers)));
     }
 

@@ -136,6 +136,21 @@ public record HomeSettings(
                 port);
     }
 
+    /** Returns the public address, with another port if it leads to this PC's port directly. */
+    public @Nullable PublicAddress publicAddressWith(int newPort) {
+        return publicAddress != null
+                        && publicAddress.port() == port
+                        && isDirect(publicAddress, tunnel)
+                ? new PublicAddress(publicAddress.host(), newPort)
+                : publicAddress;
+    }
+
+    /** True for an address in a VPN or a network, where nothing forwards a port. */
+    public static boolean isDirect(PublicAddress address, TunnelMode tunnel) {
+        return AddressScope.ofEndpoint(address.endpoint()) != AddressScope.INTERNET
+                || (address.host().endsWith(".ts.net") && tunnel == TunnelMode.OFF);
+    }
+
     public String loopback() {
         return "127.0.0.1:" + port;
     }

@@ -73,7 +73,7 @@ final class Founder {
     List<String> signUp(String name) throws IOException {
         SavedAccount saved = SavedAccount.load(data.resolve(SavedAccount.FOLDER)).orElse(null);
         if (saved != null) {
-            if (saved.pin().isEmpty()) {
+            if (saved.pin().isEmpty() || !saved.coordinators().contains(settings.loopback())) {
                 SavedAccount.prepare(saved.folder(), coordinator.authorityPem());
                 new SavedAccount(
                                 saved.folder(),

@@ -2,7 +2,6 @@ package coop.sahkar.deploy.server.home;
 
 import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.datafolder.Identity;
-import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -15,6 +14,7 @@ import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.install.BackendOffer;
+import coop.sahkar.deploy.cli.model.ModelLocator;
 import coop.sahkar.deploy.cli.restart.WorkerWatchdog;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
@@ -30,6 +30,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
+import coop.sahkar.worker.agent.control.KnownCoordinators;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -177,9 +178,10 @@ public final class HomeCommand extends Subcommand {
                     lifetime.add(
                             new HomePool(
                                     folder, settings, founder, coordinatorOptions(), this::print));
-            PendingModel pending =
+            PendingPublisher pending =
                     lifetime.add(
-                            new PendingModel(data.path(""), model, commonOptions(), this::print));
+                            new PendingPublisher(
+                                    data.path(""), model, commonOptions(), this::print));
             if (!settings.closed()) {
                 note(
                         "Converting this machine's pool: it keeps its models, and from now on requires API keys.");
@@ -205,6 +207,7 @@ public final class HomeCommand extends Subcommand {
                 if (pool.tick()) {
                     pending.retry();
                 }
+                pending.stopIfRemoved();
                 if (pending.isDue() && (now >= workerDeadline || founder.hasWorker())) {
                     pending.start();
                 } else if (pending.hasFinished()) {
@@ -305,7 +308,9 @@ public final class HomeCommand extends Subcommand {
                             .formatted(MAX_PORT));
         }
         PublicAddress address =
-                publicName == null ? saved.publicAddress() : parsePublic(publicName, ownPort, mode);
+                publicName == null
+                        ? saved.publicAddressWith(ownPort)
+                        : parsePublic(publicName, ownPort, mode);
         if (address == null && tunnel != null && tunnel != TunnelMode.OFF) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -316,10 +321,7 @@ public final class HomeCommand extends Subcommand {
                     ExitCode.USAGE,
                     "--account takes up to 64 letters, digits and the signs . _ @ -.");
         }
-        if (model.endsWith(".gguf")
-                && !model.contains(":")
-                && !model.startsWith("hf.co/")
-                && !Files.exists(Path.of(model))) {
+        if (ModelLocator.isMissingFile(model, System.getenv())) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "There is no file %s; check its path, or give a name such as hf.co/USER/REPO."
@@ -357,11 +359,9 @@ public final class HomeCommand extends Subcommand {
         }
         try {
             PublicAddress address = new PublicAddressConverter().convert(text);
-            // Nothing forwards a port within a VPN.
-            boolean direct =
-                    AddressScope.ofEndpoint(address.endpoint()) != AddressScope.INTERNET
-                            || (address.host().endsWith(".ts.net") && mode == TunnelMode.OFF);
-            return direct && address.port() == PublicAddress.HTTPS_PORT && !text.contains(":443")
+            return HomeSettings.isDirect(address, mode)
+                            && address.port() == PublicAddress.HTTPS_PORT
+                            && !text.contains(":443")
                     ? new PublicAddress(address.host(), ownPort)
                     : address;
         } catch (TypeConversionException e) {
@@ -412,6 +412,10 @@ public final class HomeCommand extends Subcommand {
     private void prepareWorker(HomeSettings settings) throws InterruptedException {
         Controls controls =
                 new WorkerFolder(data.createFolder("worker")).update(limits::applyForChildTo);
+        KnownCoordinators known = KnownCoordinators.load(data.path("worker"));
+        if (!known.all().isEmpty() && !known.all().contains(settings.loopback())) {
+            known.save(List.of(settings.loopback())); // The port has changed.
+        }
         if (settings.lends()) {
             backend.run(controls.gpu().maxLayers() > 0, this::note);
         }

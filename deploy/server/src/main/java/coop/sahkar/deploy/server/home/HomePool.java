@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.server.home;
 
 import coop.sahkar.base.net.AddressScope;
+import coop.sahkar.base.net.ContainerBridges;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
@@ -125,6 +126,12 @@ final class HomePool implements AutoCloseable {
                                         + settings.localUrl()
                                         + ", with the OpenAI API under /v1",
                                 "  others       " + reach()));
+        if (!ContainerBridges.addresses().isEmpty()) {
+            lines.add(
+                    "  containers   http://%s:%d"
+                            .formatted(
+                                    ContainerBridges.HOST_NAMES.getFirst(), settings.localPort()));
+        }
         if (!settings.lends()) {
             lines.add("  lending      not this PC; 'sahkar home --lend' changes that");
         }

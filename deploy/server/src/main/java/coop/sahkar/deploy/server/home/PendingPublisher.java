@@ -1,74 +1,58 @@
 package coop.sahkar.deploy.server.home;
 
-import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.process.ExitCode;
-import coop.sahkar.proto.TextFile;
+import coop.sahkar.deploy.cli.model.PendingModel;
 import java.io.File;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Consumer;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The model that {@code sahkar home} was asked to add. A file names it until it is served, so that
- * a later start resumes it.
- */
-final class PendingModel implements AutoCloseable {
-    private static final String FILE = "pending-model";
-
+/** Adds the {@link PendingModel} with {@code sahkar publish}, for as long as its file names it. */
+final class PendingPublisher implements AutoCloseable {
     /** A mistyped name is not tried for ever. */
     private static final int MAX_FAILURES = 3;
-
-    private static final Pattern FORMAT = Pattern.compile("(\\d) (.+)", Pattern.DOTALL);
 
     /** Exit codes from here on mean that a signal has ended the process. */
     private static final int SIGNALLED = 128;
 
-    private final Path file;
+    private final Path data;
     private final List<String> commonOptions;
     private final Consumer<String> output;
-    private String model = "";
-    private int failures;
+    private @Nullable PendingModel model;
     private boolean due;
     private volatile @Nullable ChildCommand process;
 
     /** Takes the model from the command line, or if that is empty, the one that is left over. */
-    PendingModel(Path data, String asked, List<String> commonOptions, Consumer<String> output)
+    PendingPublisher(Path data, String asked, List<String> commonOptions, Consumer<String> output)
             throws IOException {
-        this.file = data.resolve(FILE);
+        this.data = data;
         this.commonOptions = commonOptions;
         this.output = output;
-        Matcher saved = FORMAT.matcher(Files.exists(file) ? TextFile.read(file) : "");
-        if (saved.matches()) {
-            failures = Integer.parseInt(saved.group(1));
-            model = saved.group(2);
-        }
+        model = PendingModel.read(data).orElse(null);
         if (!asked.isEmpty()) {
             String absolute = new File(asked).exists() ? new File(asked).getAbsolutePath() : asked;
-            if (!model.isEmpty() && !model.equals(absolute)) {
+            if (model != null && !model.reference().equals(absolute)) {
                 output.accept(
                         "%s was not added completely; 'sahkar publish' resumes it."
-                                .formatted(model));
+                                .formatted(model.reference()));
             }
-            model = absolute;
-            failures = 0;
-            save();
-        } else if (!model.isEmpty()) {
+            model = new PendingModel(absolute, 0);
+            model.write(data);
+        } else if (model != null) {
             output.accept(
-                    "Resuming %s, which the last start did not finish adding.".formatted(model));
+                    "Resuming %1$s, which the last start did not finish adding; 'sahkar models rm %1$s' stops that."
+                            .formatted(model.reference()));
         }
         retry();
     }
 
     /** True if {@link #start} should be called. */
     boolean isDue() {
-        return due && process == null && !model.isEmpty();
+        return due && process == null && model != null;
     }
 
     /** Makes the model due again, unless it has been added. */
@@ -77,20 +61,31 @@ final class PendingModel implements AutoCloseable {
     }
 
     void start() throws IOException {
+        String reference = Objects.requireNonNull(model).reference();
         due = false;
-        output.accept("Adding %s ...".formatted(model));
+        output.accept("Adding %s ...".formatted(reference));
         process =
                 new ChildCommand(
                         List.of("publish", "--replace"),
                         commonOptions,
-                        List.of("--", model),
+                        List.of("--", reference),
                         Redirect.DISCARD);
+    }
+
+    /** Stops adding a model that {@code sahkar models rm} has taken back. */
+    void stopIfRemoved() throws IOException {
+        if (model != null && PendingModel.read(data).isEmpty()) {
+            close();
+            output.accept(
+                    "%s was removed, and is no longer being added.".formatted(model.reference()));
+            model = null;
+        }
     }
 
     /** Returns true once, when the model has been added. */
     boolean hasFinished() throws IOException, InterruptedException {
         ChildCommand running = process;
-        if (running == null || running.isAlive()) {
+        if (running == null || running.isAlive() || model == null) {
             return false;
         }
         process = null;
@@ -100,23 +95,23 @@ final class PendingModel implements AutoCloseable {
         }
         boolean again =
                 (exitCode == ExitCode.FAILED || exitCode == ExitCode.UNREACHABLE)
-                        && ++failures < MAX_FAILURES;
-        if (exitCode != ExitCode.OK) {
+                        && model.failures() + 1 < MAX_FAILURES
+                        && PendingModel.read(data).isPresent();
+        if (exitCode != ExitCode.OK && exitCode != ExitCode.MODEL_NOT_FOUND) {
             output.accept(
                     "%s was not added%s. To retry now, or with the options named above, run 'sahkar publish' in another terminal."
-                            .formatted(model, again ? "; the next start tries again" : ""));
+                            .formatted(
+                                    model.reference(),
+                                    again ? "; the next start tries again" : ""));
         }
         if (again) {
-            save();
+            model = new PendingModel(model.reference(), model.failures() + 1);
+            model.write(data);
         } else {
-            model = "";
-            Files.deleteIfExists(file);
+            model = null;
+            PendingModel.delete(data);
         }
         return exitCode == ExitCode.OK;
-    }
-
-    private void save() throws IOException {
-        AtomicFiles.write(file, (failures + " " + model).getBytes(StandardCharsets.UTF_8));
     }
 
     @Override
