@@ -23,6 +23,9 @@ public final class Wire {
      */
     public static final String DUPLICATE_WORKER_FIELD = "worker_id";
 
+    /** The field of the refusal that ends a stream because the same process has opened another. */
+    public static final String SUPERSEDED_STREAM_FIELD = "stream";
+
     private Wire() {}
 
     public static SpanMessage toWire(Span span) {

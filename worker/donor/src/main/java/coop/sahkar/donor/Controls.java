@@ -31,6 +31,9 @@ public final class Controls {
     static final String FILE = "controls";
     private static final String PAUSED_UNTIL = "paused-until";
 
+    /** Counts the donor's resumes, which also end a pause for memory. */
+    private static final String RESUMES = "resumes";
+
     /** Prefixes the value that a limit last had in the settings file or the environment. */
     private static final String CONFIGURED = "configured.";
 
@@ -173,7 +176,11 @@ public final class Controls {
     }
 
     public Controls withoutPause() {
-        return with(PAUSED_UNTIL, "");
+        return with(PAUSED_UNTIL, "").with(RESUMES, Long.toString(resumes() + 1));
+    }
+
+    long resumes() {
+        return PropertyFiles.number(values, RESUMES);
     }
 
     /** True if a running worker must reload its layers to go from these controls to others. */

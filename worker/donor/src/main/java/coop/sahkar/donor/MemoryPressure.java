@@ -12,6 +12,7 @@ import java.util.Optional;
  * PAUSED           it is free again                           NORMAL
  * PAUSED           five minutes have passed                   REDUCED
  * REDUCED          the worker starts, and it is free again    NORMAL
+ * PAUSED           the donor resumes                          NORMAL
  * </pre>
  */
 final class MemoryPressure {
@@ -22,6 +23,9 @@ final class MemoryPressure {
     private static final int RESERVE_DIVISOR = 20;
 
     private static final long MAX_RESERVE_BYTES = 1L << 30;
+
+    /** A smaller worker is mostly its JVM, which a pause does not free. */
+    private static final long MIN_OWN_BYTES = 512L << 20;
 
     /**
      * Memory counts as free again after this many samples, so that a large shard is not loaded for
@@ -63,10 +67,14 @@ final class MemoryPressure {
         // A donor may lend nearly everything; that alone is no shortage.
         boolean isShort =
                 holdsLayers
-                        && use.availableBytes() < reserve
+                        && use.ownBytes() >= MIN_OWN_BYTES
+                        && (use.availableBytes() < reserve || use.underPressure())
                         && use.spareBytes() < maxSpareBytes - reserve;
         shortSamples = isShort ? shortSamples + 1 : 0;
-        recoveredSamples = !isShort && use.spareBytes() >= neededBytes ? recoveredSamples + 1 : 0;
+        recoveredSamples =
+                !isShort && !use.underPressure() && use.spareBytes() >= neededBytes
+                        ? recoveredSamples + 1
+                        : 0;
         if (shortSamples >= Conditions.BUSY_SAMPLES) {
             if (state == State.NORMAL) {
                 neededBytes = Math.min(maxSpareBytes - reserve, 2 * (use.ownBytes() + reserve));
@@ -81,9 +89,15 @@ final class MemoryPressure {
     }
 
     Optional<String> pauseReason() {
-        return state == State.PAUSED
-                ? Optional.of("Paused while other programs need the memory")
-                : Optional.empty();
+        return state == State.PAUSED ? Optional.of(WorkerState.SHORT_OF_MEMORY) : Optional.empty();
+    }
+
+    /** Ends a pause. Another one follows only if other programs take still more. */
+    void onDonorResumed() {
+        if (state == State.PAUSED) {
+            state = State.NORMAL;
+            shortSamples = 0;
+        }
     }
 
     boolean lendsLess() {

@@ -83,7 +83,7 @@ public final class Supervisor implements AutoCloseable {
         void announceTerms(DonorTerms terms);
 
         /** Marks the coming {@link #stop} as a pause, which ends after this time; 0 if unknown. */
-        void announcePause(long resumesInSeconds);
+        void announcePause(long resumesInSeconds, boolean shortOfMemory);
 
         /** What the pool last said; kept during a pause. */
         PoolNotice notice();
@@ -270,6 +270,9 @@ public final class Supervisor implements AutoCloseable {
             if (!saved.orElse(before).equals(before)) {
                 controls = saved.orElseThrow().validate();
                 conditions.setControls(controls);
+                if (controls.resumes() != before.resumes()) {
+                    memory.onDonorResumed();
+                }
                 retryAtMillis = time.monotonicMillis();
                 Stream.of(Limit.values())
                         .filter(limit -> !before.text(limit).equals(controls.text(limit)))
@@ -301,7 +304,7 @@ public final class Supervisor implements AutoCloseable {
                 conditions
                         .pauseReason(now, time.monotonicMillis(), given.trafficBytes())
                         .or(memory::pauseReason);
-        String reason = pause.orElse(upgrading ? "Paused for an upgrade" : "");
+        String reason = pause.orElse(upgrading ? WorkerState.UPGRADING : "");
         if (running
                 && (restart
                         || (memory.canLendMore() && isIdle())
@@ -312,7 +315,8 @@ public final class Supervisor implements AutoCloseable {
             worker.announcePause(
                     upgrading && pause.isEmpty()
                             ? UPGRADE_SECONDS
-                            : conditions.secondsUntilResume(now));
+                            : conditions.secondsUntilResume(now),
+                    reason.equals(WorkerState.SHORT_OF_MEMORY));
             worker.stop();
             count(now);
             saveContribution();
@@ -359,7 +363,7 @@ public final class Supervisor implements AutoCloseable {
             ZonedDateTime end = now.plusSeconds(seconds + 1); // the seconds are rounded down
             handoverUntil = end.toInstant();
             output.accept(HANDING_OVER);
-            worker.announcePause(seconds + conditions.secondsUntilResume(end));
+            worker.announcePause(seconds + conditions.secondsUntilResume(end), false);
             worker.beginHandover();
         }
     }

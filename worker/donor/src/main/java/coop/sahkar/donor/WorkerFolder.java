@@ -10,8 +10,10 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 
 /** A worker's data folder as commands see it: its controls, and the worker that may run there. */
@@ -95,10 +97,20 @@ public record WorkerFolder(Path path) {
 
     /** Waits until the worker has applied a pause or its end; empty if no worker is running. */
     public Optional<WorkerState> awaitApplied(Controls controls) throws InterruptedException {
+        return await(state -> state.appliedPause().equals(controls.pausedUntil()));
+    }
+
+    /** Ends the donor's pause and one for memory, and waits like {@link #awaitApplied}. */
+    public Optional<WorkerState> resume() throws InterruptedException {
+        Instant end = update(Controls::withoutPause).pausedUntil();
+        return await(state -> state.appliedPause().equals(end) && !state.isShortOfMemory());
+    }
+
+    private Optional<WorkerState> await(Predicate<WorkerState> applied)
+            throws InterruptedException {
         long deadline = System.nanoTime() + RESPONSE_TIMEOUT.toNanos();
         while (workerPid().isPresent()) {
-            Optional<WorkerState> state =
-                    state().filter(one -> one.appliedPause().equals(controls.pausedUntil()));
+            Optional<WorkerState> state = state().filter(applied);
             if (state.isPresent()) {
                 return state;
             }

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.EnumMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
@@ -24,7 +25,19 @@ public record WorkerState(
         Map<Problems.Kind, String> problems,
         String pauseWarning,
         boolean attached) {
+    static final String SHORT_OF_MEMORY = "Paused while other programs need the memory";
+    static final String UPGRADING = "Paused for an upgrade";
+
     private static final String FILE = "state";
+
+    /** True if one of the donor's limits, or their own pause, is the reason. */
+    public boolean isPausedByDonor() {
+        return !List.of("", SHORT_OF_MEMORY, UPGRADING).contains(pauseReason);
+    }
+
+    public boolean isShortOfMemory() {
+        return pauseReason.equals(SHORT_OF_MEMORY);
+    }
 
     /** Reads the state; empty if no worker of this release has run here. */
     public static Optional<WorkerState> read(Path folder) throws IOException {

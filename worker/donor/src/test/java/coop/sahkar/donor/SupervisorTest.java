@@ -50,6 +50,7 @@ class SupervisorTest {
     private Supervisor supervisor;
 
     private static final class FakeWorker implements Supervisor.Worker {
+        boolean shortOfMemory;
         @Nullable Controls runningWith;
         int starts;
         long stopsInSeconds;
@@ -121,7 +122,8 @@ class SupervisorTest {
         }
 
         @Override
-        public void announcePause(long inSeconds) {
+        public void announcePause(long inSeconds, boolean forMemory) {
+            shortOfMemory = forMemory;
             resumesInSeconds = inSeconds;
         }
 
@@ -223,6 +225,7 @@ class SupervisorTest {
         double gpu;
         boolean battery;
         long othersGib = 4;
+        boolean underPressure;
         long shardsGib = 16;
 
         @Override
@@ -233,7 +236,7 @@ class SupervisorTest {
                             : Math.min(
                                     shardsGib << 30,
                                     worker.runningWith.number(Limit.MEMORY).orElse(Long.MAX_VALUE));
-            return new MemoryUse(32L << 30, ((32 - othersGib) << 30) - own, own);
+            return new MemoryUse(32L << 30, ((32 - othersGib) << 30) - own, own, underPressure);
         }
 
         @Override
@@ -779,6 +782,41 @@ class SupervisorTest {
         afterSamples(MemoryPressure.RECOVERY_SAMPLES);
         assertThat(lentGib()).isEqualTo(16);
         assertThat(problems.current()).isEmpty();
+    }
+
+    @Test
+    void resumeEndsAPauseForMemory() throws Exception {
+        set(Limit.MEMORY, "16G");
+        machine.othersGib = 16;
+        assertThat(afterSustainedLoad()).isEqualTo(WorkerState.SHORT_OF_MEMORY);
+        assertThat(worker.shortOfMemory).as("the pool is told").isTrue();
+        assertThat(WorkerState.read(folder).orElseThrow().isPausedByDonor()).isFalse();
+
+        Controls.read(folder).orElseThrow().withoutPause().write(folder);
+
+        assertThat(afterSamples(1)).isEqualTo("Serving");
+        assertThat(afterSustainedLoad()).isEqualTo("Serving");
+    }
+
+    @Test
+    void aWorkerThatWouldFreeLittleDoesNotPause() throws Exception {
+        set(Limit.MEMORY, "200M");
+        machine.othersGib = 31;
+
+        assertThat(afterSustainedLoad()).isEqualTo("Serving");
+    }
+
+    @Test
+    void theSystemsOwnWarningCountsOnceOthersHaveTakenMemory() throws Exception {
+        set(Limit.MEMORY, "8G");
+        machine.underPressure = true;
+        assertThat(afterSustainedLoad()).isEqualTo("Serving");
+
+        machine.othersGib += 4;
+
+        assertThat(afterSustainedLoad()).isEqualTo(WorkerState.SHORT_OF_MEMORY);
+        assertThat(afterSamples(MemoryPressure.RECOVERY_SAMPLES))
+                .isEqualTo(WorkerState.SHORT_OF_MEMORY);
     }
 
     @Test

@@ -548,11 +548,12 @@ public final class WorkerNode implements AutoCloseable {
      *
      * @param resumesInSeconds 0 if that is not known
      */
-    public void announcePause(long resumesInSeconds) {
+    public void announcePause(long resumesInSeconds, boolean shortOfMemory) {
         farewell =
                 WorkerLeaving.newBuilder()
                         .setReason("the worker is paused")
                         .setPaused(true)
+                        .setShortOfMemory(shortOfMemory)
                         .setResumesInSeconds(Math.clamp(resumesInSeconds, 0, Integer.MAX_VALUE))
                         .build();
     }

@@ -33,6 +33,9 @@ class WorkerConsoleTest {
         assertThat(lines.getLast())
                 .endsWith(
                         "That is slower, unless they find a direct link; --advertise and a forwarded port allow direct connections");
+        int printed = lines.size();
+        console.onRelayed("127.0.0.1:7312", "nobody answers at home.example:7400");
+        assertThat(lines).as("the advice is the same for every coordinator").hasSize(printed);
     }
 
     @Test

@@ -58,6 +58,9 @@ public final class Outages {
         if (!worker.getPaused()) {
             return "is offline";
         }
+        if (worker.getShortOfMemory()) {
+            return "is paused while other programs need its memory; its owner can close them, or run 'sahkar resume'";
+        }
         return worker.getResumesAtMillis() == 0
                 ? "is paused"
                 : "is paused until "

@@ -54,6 +54,9 @@ final class PageHtml {
             .week th { color: var(--muted); font-weight: 400; text-align: start; }
             .week td { height: 1.1rem; border-radius: 2px; background: var(--soft); }
             .week .open { background: var(--replicas3); }
+            .days { display: flex; align-items: end; gap: 2px; height: 3.5rem; margin-bottom: .7rem;
+                border-bottom: 1px solid var(--line); }
+            .days span { flex: 1; background: var(--replicas3); }
             p { margin: .5rem 0; }
             label { font-weight: 600; }
             dl { display: flex; flex-wrap: wrap; gap: .5rem 2.5rem; }
@@ -81,7 +84,11 @@ final class PageHtml {
      * @param typed the text of each field
      * @param errors the fields that were refused, and why
      */
-    static String page(Function<Limit, String> typed, Map<Limit, String> errors, Controls saved) {
+    static String page(
+            Function<Limit, String> typed,
+            Map<Limit, String> errors,
+            Controls saved,
+            PoolNotice notice) {
         StringBuilder fields = new StringBuilder();
         for (Limit limit : Limit.values()) {
             String note =
@@ -131,7 +138,10 @@ final class PageHtml {
                 </form>
                 </main>
                 """
-                        .formatted(week(saved), introduction, fields));
+                        .formatted(
+                                HistoryHtml.of(notice.getHistory()) + week(saved),
+                                introduction,
+                                fields));
     }
 
     /** A grid of the week's hours, in local time. */

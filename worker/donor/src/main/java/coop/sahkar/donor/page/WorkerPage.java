@@ -151,7 +151,14 @@ public final class WorkerPage implements AutoCloseable {
                             + exchange.getRequestURI().getRawPath().substring(root.length());
             switch (route) {
                 case "GET " ->
-                        send(exchange, 200, PageHtml.page(controls()::text, Map.of(), controls()));
+                        send(
+                                exchange,
+                                200,
+                                PageHtml.page(
+                                        controls()::text,
+                                        Map.of(),
+                                        controls(),
+                                        status.get().notice()));
                 case "GET status" ->
                         send(
                                 exchange,
@@ -210,7 +217,11 @@ public final class WorkerPage implements AutoCloseable {
             send(
                     exchange,
                     400,
-                    PageHtml.page(limit -> form.getOrDefault(limit.key(), ""), errors, controls()));
+                    PageHtml.page(
+                            limit -> form.getOrDefault(limit.key(), ""),
+                            errors,
+                            controls(),
+                            status.get().notice()));
         }
     }
 

@@ -11,5 +11,7 @@ public enum DetachCause {
     /** The coordinator's certificate is expired or not yet valid by this machine's clock. */
     CERTIFICATE_DATES,
     /** Another process has attached with this worker's id. */
-    DUPLICATE_ID
+    DUPLICATE_ID,
+    /** This process has reached the same coordinator at another address. */
+    SUPERSEDED
 }

@@ -343,12 +343,13 @@ final class ControlLink {
             String truncated =
                     message.substring(0, Math.min(message.length(), Limits.MAX_ERROR_CHARS));
             closeStream();
-            boolean duplicate = problem.field().equals(Wire.DUPLICATE_WORKER_FIELD);
-            onDetached(
-                    this,
-                    truncated,
-                    duplicate ? DetachCause.DUPLICATE_ID : DetachCause.REFUSED,
-                    reconnectPolicy.after(problem.kind()));
+            DetachCause cause =
+                    switch (problem.field()) {
+                        case Wire.DUPLICATE_WORKER_FIELD -> DetachCause.DUPLICATE_ID;
+                        case Wire.SUPERSEDED_STREAM_FIELD -> DetachCause.SUPERSEDED;
+                        default -> DetachCause.REFUSED;
+                    };
+            onDetached(this, truncated, cause, reconnectPolicy.after(problem.kind()));
         }
 
         private void abandon(String reason) {

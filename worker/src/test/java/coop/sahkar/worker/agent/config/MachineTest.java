@@ -111,4 +111,15 @@ class MachineTest {
         Files.createDirectories(Objects.requireNonNull(file.getParent()));
         Files.writeString(file, content + "\n");
     }
+
+    @Test
+    void aProcessHoldsItsAnonymousAndItsPinnedMemory() {
+        assertThat(
+                        MemoryUse.ownBytes(
+                                List.of(
+                                        "RssAnon:\t 100 kB",
+                                        "RssFile:\t 20 kB",
+                                        "RssShmem:\t 3 kB")))
+                .isEqualTo(103 * 1024);
+    }
 }

@@ -237,9 +237,9 @@ final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
     }
 
     @Override
-    public void announcePause(long resumesInSeconds) {
+    public void announcePause(long resumesInSeconds, boolean shortOfMemory) {
         PoolNotice _ = notice(); // the pool's answer to the pause no longer counts this machine
-        node().ifPresent(running -> running.announcePause(resumesInSeconds));
+        node().ifPresent(running -> running.announcePause(resumesInSeconds, shortOfMemory));
     }
 
     @Override

@@ -4,7 +4,6 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Problems;
 import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.donor.WorkerState;
@@ -18,7 +17,7 @@ import picocli.CommandLine.Mixin;
         description = {
             "End the pause of this machine's worker.",
             "",
-            "It loads its layers from disk again, unless its hours or another limit keep it paused.",
+            "It loads its layers from disk again, even if other programs are short of memory, unless its hours or another limit keep it paused.",
             ""
         },
         footer = {
@@ -34,7 +33,7 @@ public final class ResumeCommand extends Subcommand {
     @Override
     public Integer call() throws InterruptedException {
         WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
-        Optional<WorkerState> state = folder.awaitApplied(folder.update(Controls::withoutPause));
+        Optional<WorkerState> state = folder.resume();
         String failure = state.map(one -> one.problems().get(Problems.Kind.STOPPED)).orElse("");
         if (!failure.isEmpty()) {
             throw new CommandFailure(ExitCode.FAILED, failure);
@@ -44,7 +43,9 @@ public final class ResumeCommand extends Subcommand {
                                         one.pauseReason().isEmpty()
                                                 ? "The worker is running."
                                                 : one.pauseReason()
-                                                        + ". 'sahkar limits' changes that.")
+                                                        + (one.isPausedByDonor()
+                                                                ? ". 'sahkar limits' changes that."
+                                                                : "; it resumes by itself."))
                                 .orElse(
                                         "No worker is running with the data folder %s; 'sahkar worker' starts one."
                                                 .formatted(folder.path())));

@@ -54,6 +54,10 @@ final class WorkerConsole implements WorkerListener {
     private final Map<String, Integer> displacements = new ConcurrentHashMap<>();
     private final ConnectionReporter connections;
     private final MessageThrottle throttle = new MessageThrottle();
+
+    /** Every coordinator reports the relay, and the advice is the same. */
+    private final MessageThrottle relayThrottle = new MessageThrottle();
+
     private final AtomicReference<String> reportedOwner = new AtomicReference<>("");
     private final Map<ShardKey, ShardPhase> lastPhases = new HashMap<>();
     private final Map<ShardKey, Progress> bars = new HashMap<>();
@@ -188,7 +192,10 @@ final class WorkerConsole implements WorkerListener {
         if (Endpoint.isLoopbackLiteral(coordinator) && Endpoint.isLoopbackLiteral(endpoint)) {
             return; // A relay on this machine is no detour.
         }
-        printThrottled(
+        if (relayThrottle.tryReport(endpoint, nowMillis()).isEmpty()) {
+            return;
+        }
+        print(
                 "Others reach this worker through %s: %s. That is slower, unless they find a direct link; %s"
                         .formatted(
                                 coordinator,
@@ -208,6 +215,9 @@ final class WorkerConsole implements WorkerListener {
 
     @Override
     public void onDetached(String coordinator, String reason, DetachCause cause) {
+        if (cause == DetachCause.SUPERSEDED) {
+            return;
+        }
         refused = cause == DetachCause.REFUSED;
         if (cause == DetachCause.DUPLICATE_ID) {
             int count = displacements.merge(coordinator, 1, Integer::sum);
