@@ -219,7 +219,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.peers = createPeers();
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
-        this.ledger = LedgerComponents.of(id, log, random, unixMillis, time);
+        this.ledger = LedgerComponents.of(id, log, liveness, random, unixMillis, time);
         this.events = new PoolEventLoop(log, ledger.dashboard(), liveness, repairLog, time);
     }
 

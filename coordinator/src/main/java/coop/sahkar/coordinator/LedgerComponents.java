@@ -2,8 +2,10 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.control.LedgerService;
 import coop.sahkar.coordinator.dashboard.Dashboard;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.usage.LedgerUsageService;
+import coop.sahkar.coordinator.usage.SparePay;
 import coop.sahkar.coordinator.usage.UsageBuffer;
 import coop.sahkar.coordinator.usage.UsageLoop;
 import coop.sahkar.proto.time.Time;
@@ -24,10 +26,15 @@ record LedgerComponents(
     static LedgerComponents of(
             String coordinatorId,
             RatisLog log,
+            Liveness liveness,
             SecureRandom random,
             LongSupplier unixMillis,
             Time time) {
-        UsageBuffer usage = new UsageBuffer(coordinatorId, random.nextLong());
+        UsageBuffer usage =
+                new UsageBuffer(
+                        coordinatorId,
+                        random.nextLong(),
+                        model -> SparePay.readyShards(log.state(), liveness, model));
         Dashboard dashboard = new Dashboard(log, random);
         return new LedgerComponents(
                 new LedgerUsageService(log, usage),

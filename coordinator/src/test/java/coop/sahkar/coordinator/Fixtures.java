@@ -27,6 +27,11 @@ public final class Fixtures {
 
     /** A model with tied embedding of 32 rows of 64 floats and {@code blocks} equal blocks. */
     public static Manifest manifest(String name, int blocks) {
+        return manifest(name, blocks, 64);
+    }
+
+    /** The same, with this many rows of 256 bytes in each block. */
+    public static Manifest manifest(String name, int blocks, long rows) {
         Manifest.Builder manifest =
                 Manifest.newBuilder()
                         .setName(name)
@@ -44,7 +49,7 @@ public final class Fixtures {
         long offset = 1024;
         offset = add(manifest, "token_embd.weight", offset, List.of(64L, 32L));
         for (int i = 0; i < blocks; i++) {
-            offset = add(manifest, "blk." + i + ".attn_q.weight", offset, List.of(64L, 64L));
+            offset = add(manifest, "blk." + i + ".attn_q.weight", offset, List.of(64L, rows));
         }
         offset = add(manifest, "output_norm.weight", offset, List.of(64L));
         return manifest.setFileBytes(offset)

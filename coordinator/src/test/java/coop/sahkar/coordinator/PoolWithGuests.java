@@ -37,7 +37,7 @@ public final class PoolWithGuests {
     public static final Span ALL = new Span(0, 6);
 
     public final FakeLog log = new FakeLog();
-    public final ModelManifest model = Fixtures.model("m", ALL.end());
+    public final ModelManifest model;
     public final Liveness liveness = new Liveness(log, new LeaseTable(0), () -> this.now);
     public long now = 1;
 
@@ -45,6 +45,11 @@ public final class PoolWithGuests {
     private final Map<String, List<ShardStatus>> reports = new TreeMap<>();
 
     public PoolWithGuests() {
+        this(Fixtures.model("m", ALL.end()));
+    }
+
+    public PoolWithGuests(ModelManifest model) {
+        this.model = model;
         log.raiseFeatureLevel();
         apply(new Command.PublishModel(model, List.of("http://h/f"), 0, 1));
     }

@@ -20,7 +20,8 @@ public record Account(
         long createdAtMillis,
         boolean signedUp,
         String suspension,
-        GuestDetails guest) {
+        GuestDetails guest,
+        DonorProfile profile) {
     public static final String NAME_REGEX = "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}";
 
     /** The reserved name of the co-operative's own account. */
@@ -35,19 +36,37 @@ public record Account(
     }
 
     public Account withRole(Role other) {
-        return new Account(id, name, other, tier, createdAtMillis, signedUp, suspension, guest);
+        return new Account(
+                id, name, other, tier, createdAtMillis, signedUp, suspension, guest, profile);
     }
 
     public Account withTier(String other) {
-        return new Account(id, name, role, other, createdAtMillis, signedUp, suspension, guest);
+        return new Account(
+                id, name, role, other, createdAtMillis, signedUp, suspension, guest, profile);
     }
 
     public Account withSuspension(String reason) {
-        return new Account(id, name, role, tier, createdAtMillis, signedUp, reason, guest);
+        return new Account(id, name, role, tier, createdAtMillis, signedUp, reason, guest, profile);
     }
 
     public Account withGuest(GuestDetails details) {
-        return new Account(id, name, role, tier, createdAtMillis, signedUp, suspension, details);
+        return new Account(
+                id, name, role, tier, createdAtMillis, signedUp, suspension, details, profile);
+    }
+
+    public Account withProfile(DonorProfile other) {
+        return new Account(
+                id, name, role, tier, createdAtMillis, signedUp, suspension, guest, other);
+    }
+
+    /** Returns the name that anyone may see; empty if there is none, or during a suspension. */
+    public String publicName() {
+        return suspension.isEmpty() ? profile.publicName() : "";
+    }
+
+    /** True if this guest's application for membership is open. */
+    public boolean isApplicant(long nowMillis) {
+        return role == Role.GUEST && suspension.isEmpty() && profile.isApplying(nowMillis);
     }
 
     /** Creates an account that is not suspended, and has no guest's details. */
@@ -58,7 +77,16 @@ public record Account(
             String tier,
             long createdAtMillis,
             boolean signedUp) {
-        this(id, name, role, tier, createdAtMillis, signedUp, "", GuestDetails.NONE);
+        this(
+                id,
+                name,
+                role,
+                tier,
+                createdAtMillis,
+                signedUp,
+                "",
+                GuestDetails.NONE,
+                DonorProfile.NONE);
     }
 
     /** Creates an account on an operator's request. */

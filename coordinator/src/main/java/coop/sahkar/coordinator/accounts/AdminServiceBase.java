@@ -30,6 +30,7 @@ public abstract sealed class AdminServiceBase
                 MemberService,
                 ModerationService,
                 PeopleService,
+                ProfileService,
                 SignupService {
     private static final int ID_BYTES = 8;
 

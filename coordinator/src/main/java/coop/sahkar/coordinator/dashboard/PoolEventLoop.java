@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.PacedScan;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.state.DashboardState;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
@@ -19,7 +20,8 @@ import java.util.TreeMap;
 /**
  * Records the dashboard's events. The leader reports each worker whose liveness differs from its
  * recorded state, and every coordinator reports its own route repairs, at most once. Without a
- * change, nothing is written. Confined to one thread.
+ * change, the leader writes only when the workers' time online is due to be counted. Confined to
+ * one thread.
  */
 public final class PoolEventLoop implements AutoCloseable {
     private static final int TICK_MILLIS = 2_000;
@@ -71,7 +73,11 @@ public final class PoolEventLoop implements AutoCloseable {
                         time.unixMillis(),
                         log.isLeader() || !replicated ? changes(workers) : new TreeMap<>(),
                         endedRepairs(workers));
-        if (events.workers().isEmpty() && events.repairs().isEmpty()) {
+        boolean countsTime =
+                log.isLeader()
+                        && log.state().cluster().level() >= FeatureLevel.DONORS
+                        && dashboard.state().isCountDue(events.atMillis());
+        if (events.workers().isEmpty() && events.repairs().isEmpty() && !countsTime) {
             return;
         }
         if (replicated) {

@@ -11,6 +11,7 @@ import java.util.Map;
  * @param unloadIdleSeconds the idle time after which its donor wants the memory back; 0 for never
  * @param paused whether it left for a pause, or because of its donor's limits
  * @param resumesAtMillis the Unix time at which that ends; 0 if it is not known
+ * @param shortOfMemory whether it paused because other programs need the memory
  * @param dropsLargePackets whether its line carries only small packets
  * @param storedBytes the size of its files of each model, by id
  */
@@ -19,10 +20,11 @@ public record DonorStatus(
         int unloadIdleSeconds,
         boolean paused,
         long resumesAtMillis,
+        boolean shortOfMemory,
         boolean dropsLargePackets,
         Map<String, Long> storedBytes) {
     public static final DonorStatus NONE =
-            new DonorStatus(ByteString.EMPTY, 0, false, 0, false, Map.of());
+            new DonorStatus(ByteString.EMPTY, 0, false, 0, false, false, Map.of());
 
     /** Returns a copy with other terms. */
     public DonorStatus withTerms(ByteString openHours, int unloadIdleSeconds) {
@@ -31,17 +33,19 @@ public record DonorStatus(
                 unloadIdleSeconds,
                 paused,
                 resumesAtMillis,
+                shortOfMemory,
                 dropsLargePackets,
                 storedBytes);
     }
 
     /** Returns a copy that begins or ends a pause. */
-    public DonorStatus withPause(boolean paused, long resumesAtMillis) {
+    public DonorStatus withPause(boolean paused, long resumesAtMillis, boolean shortOfMemory) {
         return new DonorStatus(
                 openHours,
                 unloadIdleSeconds,
                 paused,
                 resumesAtMillis,
+                shortOfMemory,
                 dropsLargePackets,
                 storedBytes);
     }
@@ -53,6 +57,7 @@ public record DonorStatus(
                 unloadIdleSeconds,
                 paused,
                 resumesAtMillis,
+                shortOfMemory,
                 dropsLargePackets,
                 storedBytes);
     }
@@ -64,6 +69,7 @@ public record DonorStatus(
                 unloadIdleSeconds,
                 paused,
                 resumesAtMillis,
+                shortOfMemory,
                 dropsLargePackets,
                 storedBytes);
     }

@@ -110,7 +110,7 @@ public final class LeaseTable {
         lease.streamId = nextStreamId++;
         lease.open = true;
         lease.leaving = false;
-        lease.donor = lease.donor.withPause(false, 0);
+        lease.donor = lease.donor.withPause(false, 0, false);
         lease.traits = traits.withStay(lease.traits.stayMillis());
         lease.tailKey = ByteString.EMPTY;
         lease.lastHeardMillis = nowMillis;

@@ -10,6 +10,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Invitation;
@@ -56,6 +57,9 @@ final class AccountAdapter {
                 .setNetworkHash(a.guest().networkHash())
                 .setRecoveryHash(a.guest().recoveryHash())
                 .setActiveDay(a.guest().activeDay())
+                .setPublicName(a.profile().publicName())
+                .setApplication(a.profile().application())
+                .setAppliedAtMillis(a.profile().appliedAtMillis())
                 .build();
     }
 
@@ -73,7 +77,8 @@ final class AccountAdapter {
                         a.getInvitationId(),
                         a.getNetworkHash(),
                         a.getRecoveryHash(),
-                        a.getActiveDay()));
+                        a.getActiveDay()),
+                new DonorProfile(a.getPublicName(), a.getApplication(), a.getAppliedAtMillis()));
     }
 
     static int write(Role role) {

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.coordinator.state.DashboardState.WorkerState;
 import coop.sahkar.coordinator.state.Encoded;
+import coop.sahkar.coordinator.state.MachineHistory;
 import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.command.Command.RecordEvents;
 import coop.sahkar.governance.ledger.ActivityHistory;
@@ -11,12 +12,14 @@ import coop.sahkar.governance.ledger.ActivityHistory.Bucket;
 import coop.sahkar.proto.v1.ActivityEntry;
 import coop.sahkar.proto.v1.DashboardEntry;
 import coop.sahkar.proto.v1.EventsEntry;
+import coop.sahkar.proto.v1.MachineHistoryEntry;
 import coop.sahkar.proto.v1.PoolEventEntry;
 import coop.sahkar.proto.v1.WorkerStateEntry;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 
 /** Converts the dashboard's parts of log entries and snapshots to and from protobuf. */
 final class DashboardAdapter {
@@ -33,6 +36,21 @@ final class DashboardAdapter {
                 .forEach((id, state) ->
                         entry.addWorkers(
                                 write(id, state.lastEvent()).setSinceMillis(state.sinceMillis())));
+        dashboard.histories().forEach((id, history) -> entry.addHistories(write(id, history)));
+        return entry.build();
+    }
+
+    private static MachineHistoryEntry write(String workerId, MachineHistory history) {
+        MachineHistoryEntry.Builder entry =
+                MachineHistoryEntry.newBuilder()
+                        .setWorker(workerId)
+                        .setSinceMillis(history.sinceMillis())
+                        .setCountedAtMillis(history.countedAtMillis());
+        history.days()
+                .forEach(day ->
+                        entry.addDays(day.number())
+                                .addTokens(day.tokens())
+                                .addOnlineMillis(day.onlineMillis()));
         return entry.build();
     }
 
@@ -76,11 +94,31 @@ final class DashboardAdapter {
             PoolEvent.Type lastEvent = PoolEvent.Type.valueOf(worker.getLastEvent());
             workers.put(worker.getWorker(), new WorkerState(lastEvent, worker.getSinceMillis()));
         }
+        SortedMap<String, MachineHistory> histories = new TreeMap<>();
+        entry.getHistoriesList().forEach(one -> histories.put(one.getWorker(), read(one)));
         return new DashboardState(
                 new Encoded(entry.getPseudonymKey().toByteArray()),
                 read(entry.getActivityList()),
                 entry.getEventsList().stream().map(DashboardAdapter::read).toList(),
-                workers);
+                workers,
+                histories);
+    }
+
+    private static MachineHistory read(MachineHistoryEntry entry) {
+        int days = entry.getDaysCount();
+        if (entry.getTokensCount() != days || entry.getOnlineMillisCount() != days) {
+            throw new IllegalArgumentException("a machine's history has lists of unequal length");
+        }
+        return new MachineHistory(
+                entry.getSinceMillis(),
+                entry.getCountedAtMillis(),
+                IntStream.range(0, days)
+                        .mapToObj(i ->
+                                new MachineHistory.Day(
+                                        entry.getDays(i),
+                                        entry.getTokens(i),
+                                        entry.getOnlineMillis(i)))
+                        .toList());
     }
 
     static RecordEvents read(EventsEntry entry) {

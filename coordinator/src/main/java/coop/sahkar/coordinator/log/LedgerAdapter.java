@@ -59,19 +59,27 @@ final class LedgerAdapter {
                         .setUnproven(write("", batch.unproven()))
                         .addAllActivity(DashboardAdapter.write(batch.activity()));
         batch.payers().forEach((name, work) -> entry.addPayers(write(name, work)));
-        batch.workers().forEach((name, work) -> entry.addWorkers(write(name, work)));
+        batch.workers()
+                .forEach((name, work) ->
+                        entry.addWorkers(
+                                write(name, work)
+                                        .setCompletionTokens(
+                                                batch.completionTokens().getOrDefault(name, 0L))));
         return entry.build();
     }
 
-    private static WorkEntry write(String name, Work work) {
+    private static WorkEntry.Builder write(String name, Work work) {
         return WorkEntry.newBuilder()
                 .setName(name)
                 .setPromptTokenBlocks(work.promptTokenBlocks())
-                .setAnswerTokenBlocks(work.completionTokenBlocks())
-                .build();
+                .setAnswerTokenBlocks(work.completionTokenBlocks());
     }
 
     static UsageBatch read(UsageEntry entry) {
+        SortedMap<String, Long> tokens = new TreeMap<>();
+        entry.getWorkersList().stream()
+                .filter(worker -> worker.getCompletionTokens() > 0)
+                .forEach(worker -> tokens.put(worker.getName(), worker.getCompletionTokens()));
         return new UsageBatch(
                 entry.getCoordinator(),
                 entry.getRun(),
@@ -80,7 +88,8 @@ final class LedgerAdapter {
                 work(entry.getPayersList()),
                 work(entry.getWorkersList()),
                 work(entry.getUnproven()),
-                DashboardAdapter.read(entry.getActivityList()));
+                DashboardAdapter.read(entry.getActivityList()),
+                tokens);
     }
 
     private static SortedMap<String, Work> work(List<WorkEntry> entries) {

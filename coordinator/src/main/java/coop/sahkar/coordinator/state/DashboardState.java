@@ -15,15 +15,21 @@ import java.util.TreeMap;
  * @param activity the sum of all coordinators' activity
  * @param events the last {@link #MAX_EVENTS} at most, newest first
  * @param workers the last recorded state of registered workers, by id
+ * @param histories by the id of a registered worker; empty before {@link FeatureLevel#DONORS}
  */
 public record DashboardState(
         Encoded pseudonymKey,
         ActivityHistory activity,
         List<PoolEvent> events,
-        SortedMap<String, WorkerState> workers) {
+        SortedMap<String, WorkerState> workers,
+        SortedMap<String, MachineHistory> histories) {
     public static final DashboardState EMPTY =
             new DashboardState(
-                    new Encoded(new byte[0]), ActivityHistory.EMPTY, List.of(), new TreeMap<>());
+                    new Encoded(new byte[0]),
+                    ActivityHistory.EMPTY,
+                    List.of(),
+                    new TreeMap<>(),
+                    new TreeMap<>());
 
     public static final int MAX_EVENTS = 40;
 
@@ -35,11 +41,16 @@ public record DashboardState(
      */
     public record WorkerState(PoolEvent.Type lastEvent, long sinceMillis) {
         private static final WorkerState NEVER_SEEN = new WorkerState(PoolEvent.Type.LEFT, 0);
+
+        public boolean isOnline() {
+            return lastEvent == PoolEvent.Type.JOINED || lastEvent == PoolEvent.Type.LEAVING;
+        }
     }
 
     public DashboardState {
         events = List.copyOf(events);
         workers = Collections.unmodifiableSortedMap(new TreeMap<>(workers));
+        histories = Collections.unmodifiableSortedMap(new TreeMap<>(histories));
     }
 
     /** Returns a worker's state; one without events is offline. */
@@ -48,10 +59,26 @@ public record DashboardState(
     }
 
     public DashboardState withPseudonymKey(Encoded key) {
-        return new DashboardState(key, activity, events, workers);
+        return new DashboardState(key, activity, events, workers, histories);
     }
 
     public DashboardState plus(ActivityHistory recent) {
-        return new DashboardState(pseudonymKey, activity.plus(recent), events, workers);
+        return new DashboardState(pseudonymKey, activity.plus(recent), events, workers, histories);
+    }
+
+    public DashboardState withHistories(SortedMap<String, MachineHistory> next) {
+        return new DashboardState(pseudonymKey, activity, events, workers, next);
+    }
+
+    /** True if the time of the workers that are online is due to be counted. */
+    public boolean isCountDue(long unixMillis) {
+        return workers.entrySet().stream()
+                .filter(worker -> worker.getValue().isOnline())
+                .anyMatch(worker -> {
+                    MachineHistory history = histories.get(worker.getKey());
+                    return history == null
+                            || Math.abs(unixMillis - history.countedAtMillis())
+                                    >= MachineHistory.COUNT_INTERVAL_MILLIS;
+                });
     }
 }

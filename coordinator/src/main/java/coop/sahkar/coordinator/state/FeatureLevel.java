@@ -95,8 +95,11 @@ public final class FeatureLevel {
      */
     public static final int GUESTS = 23;
 
+    /** Adds each machine's history, public names, and applications for membership. */
+    public static final int DONORS = 24;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = GUESTS;
+    public static final int SUPPORTED = DONORS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

@@ -1,12 +1,16 @@
 package coop.sahkar.coordinator.usage;
 
+import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.RouteStage;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,6 +20,11 @@ import org.jspecify.annotations.Nullable;
 final class UsageBatchBuilder {
     private final SortedMap<String, Work> payers = new TreeMap<>();
     private final SortedMap<String, Work> workers = new TreeMap<>();
+    private final SortedMap<String, Long> completionTokens = new TreeMap<>();
+
+    /** By model id, the work that each of its layers has done. */
+    private final SortedMap<String, Work> perLayer = new TreeMap<>();
+
     private Work unproven = Work.NONE;
     private ActivityHistory activity = ActivityHistory.EMPTY;
 
@@ -46,6 +55,12 @@ final class UsageBatchBuilder {
         for (RouteStage stage : usage.stages()) {
             add(workers, stage.workerId(), usage, stage.span().length());
         }
+        if (usage.completionTokens() > 0) {
+            usage.stages().stream()
+                    .map(RouteStage::workerId)
+                    .distinct()
+                    .forEach(id -> completionTokens.merge(id, usage.completionTokens(), Long::sum));
+        }
         if (usage.stages().isEmpty()) {
             unproven =
                     unproven.plus(
@@ -53,6 +68,33 @@ final class UsageBatchBuilder {
                                     usage.promptTokens(),
                                     usage.completionTokens(),
                                     usage.blockCount()));
+        } else {
+            add(perLayer, usage.modelId(), usage, 1);
+        }
+    }
+
+    /**
+     * Pays the ready workers that have no work in this batch, as far as the batch has room.
+     *
+     * @param ready returns a model's ready shards
+     * @param turn advances with each batch
+     */
+    void paySpares(Function<String, List<SparePay.ReadyShard>> ready, long turn) {
+        Set<String> busy = Set.copyOf(workers.keySet());
+        perLayer.forEach((modelId, work) -> {
+            List<SparePay.ReadyShard> spares =
+                    ready.apply(modelId).stream()
+                            .filter(shard -> !busy.contains(shard.workerId()))
+                            .toList();
+            SparePay.of(spares, work, turn).forEach(this::paySpare);
+        });
+    }
+
+    private void paySpare(String workerId, Work pay) {
+        if (payers.size() + workers.size() + 2 <= UsageBatch.MAX_ENTRIES
+                && fits(payers.get(AccountName.COMMONS), pay)) {
+            payers.merge(AccountName.COMMONS, pay, Work::plus);
+            workers.merge(workerId, pay, Work::plus);
         }
     }
 
@@ -63,6 +105,14 @@ final class UsageBatchBuilder {
 
     UsageBatch build(String coordinator, long run, long sequence, long atMillis) {
         return new UsageBatch(
-                coordinator, run, sequence, atMillis, payers, workers, unproven, activity);
+                coordinator,
+                run,
+                sequence,
+                atMillis,
+                payers,
+                workers,
+                unproven,
+                activity,
+                completionTokens);
     }
 }

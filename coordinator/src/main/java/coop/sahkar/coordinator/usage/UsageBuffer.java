@@ -4,7 +4,9 @@ import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.List;
 import java.util.Optional;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -18,6 +20,7 @@ public final class UsageBuffer implements UsageSink {
 
     private final String coordinator;
     private final long run;
+    private final Function<String, List<SparePay.ReadyShard>> readyShards;
     private final Deque<UsageBatchBuilder> pending = new ArrayDeque<>();
     private @Nullable UsageBatch inFlight;
     private long sequence;
@@ -28,8 +31,11 @@ public final class UsageBuffer implements UsageSink {
      *
      * @param coordinator this coordinator's id
      * @param run a random number that differs at each start
+     * @param readyShards returns those of a model, by its id
      */
-    public UsageBuffer(String coordinator, long run) {
+    public UsageBuffer(
+            String coordinator, long run, Function<String, List<SparePay.ReadyShard>> readyShards) {
+        this.readyShards = readyShards;
         this.coordinator = coordinator;
         this.run = run;
     }
@@ -69,7 +75,9 @@ public final class UsageBuffer implements UsageSink {
         if (inFlight == null && !pending.isEmpty()) {
             // The local state may be stale; never give two batches the same number.
             sequence = Math.max(lastSequence, sequence) + 1;
-            inFlight = pending.removeFirst().build(coordinator, run, sequence, nowMillis);
+            UsageBatchBuilder builder = pending.removeFirst();
+            builder.paySpares(readyShards, sequence);
+            inFlight = builder.build(coordinator, run, sequence, nowMillis);
         }
         return Optional.ofNullable(inFlight);
     }

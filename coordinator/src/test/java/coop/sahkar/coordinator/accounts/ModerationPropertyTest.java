@@ -83,7 +83,10 @@ class ModerationPropertyTest extends OpenPoolFixture {
                 new Moderation.AddressBlock(
                         hash, 24, "192.0.2.0/24", text, now, now + Duration.ofDays(50).toMillis());
         Account account = anyAccount();
-        return switch (random.nextInt(10)) {
+        return switch (random.nextInt(12)) {
+            case 10 -> new Command.SetPublicName(account.id(), text);
+            case 11 ->
+                    new Command.SetApplication(account.id(), text, random.nextBoolean() ? now : 0);
             case 0 -> new Command.ExpireGuests(now);
             case 1 ->
                     new Command.RecoverGuest(

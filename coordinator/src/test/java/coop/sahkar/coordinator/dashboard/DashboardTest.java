@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.MachineHistory;
 import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
@@ -28,6 +29,7 @@ import coop.sahkar.testing.ManualTime;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
@@ -69,6 +71,37 @@ class DashboardTest {
                         event(second, PoolEvent.Type.JOINED, "b"),
                         event(first, PoolEvent.Type.JOINED, "a"));
         assertThat(dashboard.state().worker("a").sinceMillis()).isEqualTo(third);
+    }
+
+    @Test
+    void aWorkersTimeIsCountedEveryFiveMinutesAndWhenItLeaves() {
+        log.raiseFeatureLevel();
+        long stream = attach("a");
+        long joined = tick();
+        time.advance(Duration.ofMinutes(4));
+        loop.tick();
+        assertThat(onlineMillis("a")).isZero();
+
+        time.advance(Duration.ofMinutes(1));
+        loop.tick();
+        assertThat(onlineMillis("a")).isEqualTo(MachineHistory.COUNT_INTERVAL_MILLIS);
+        leases.onLeaving("a", stream);
+        leases.onStreamClosed("a", stream, 1);
+        long left = tick();
+        time.advance(Duration.ofMinutes(6));
+        PoolState idle = log.state();
+        loop.tick();
+
+        assertThat(onlineMillis("a")).isEqualTo(left - joined);
+        assertThat(log.state()).isSameAs(idle);
+    }
+
+    private long onlineMillis(String workerId) {
+        return Objects.requireNonNull(log.state().dashboard().histories().get(workerId))
+                .days()
+                .stream()
+                .mapToLong(MachineHistory.Day::onlineMillis)
+                .sum();
     }
 
     @Test
@@ -154,7 +187,8 @@ class DashboardTest {
                         new TreeMap<>(),
                         new TreeMap<>(),
                         Work.NONE,
-                        dashboard.drainActivity());
+                        dashboard.drainActivity(),
+                        new TreeMap<>());
         log.propose(new Command.PostUsage(batch));
         log.propose(new Command.PostUsage(batch));
         dashboard.count(REQUEST, 0);
@@ -229,7 +263,7 @@ class DashboardTest {
         new UsageLoop(
                         "c1",
                         log,
-                        new UsageBuffer("c1", 1),
+                        new UsageBuffer("c1", 1, _ -> List.of()),
                         dashboard::drainActivity,
                         time::unixMillis,
                         time)

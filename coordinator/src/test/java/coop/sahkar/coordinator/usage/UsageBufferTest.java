@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Batching of usage for the Raft log. Usage is never counted twice, whatever the log responds. */
 class UsageBufferTest {
     private static final LedgerPolicy POLICY = LedgerPolicy.DEFAULT;
-    private final UsageBuffer buffer = new UsageBuffer("c1", 7);
+    private final UsageBuffer buffer = new UsageBuffer("c1", 7, _ -> List.of());
 
     @Test
     void sumsUsagePerAccountAndWorkPerWorker() {
@@ -112,7 +112,7 @@ class UsageBufferTest {
         private Ledger ledger = Ledger.EMPTY;
         private Ledger seen = Ledger.EMPTY;
         private final ArrayDeque<UsageBatch> late = new ArrayDeque<>();
-        private UsageBuffer buffer = new UsageBuffer("c1", 0);
+        private UsageBuffer buffer = new UsageBuffer("c1", 0, _ -> List.of());
         private long maxUsed;
         private long minUsed;
         private long unsent;
@@ -199,7 +199,7 @@ class UsageBufferTest {
                 unsent = 0;
                 unknown = 0;
                 seen = ledger;
-                buffer = new UsageBuffer("c1", step + 1);
+                buffer = new UsageBuffer("c1", step + 1, _ -> List.of());
             }
         }
     }

@@ -17,6 +17,7 @@ import java.util.TreeMap;
  * @param workers the work done by each worker, by id
  * @param unproven work that cannot be attributed to a worker; the commons receives its credits
  * @param activity what the batch adds to the pool's totals
+ * @param completionTokens by the id of one of {@code workers}, the tokens that passed through it
  */
 public record UsageBatch(
         String coordinator,
@@ -26,7 +27,8 @@ public record UsageBatch(
         SortedMap<String, Work> payers,
         SortedMap<String, Work> workers,
         Work unproven,
-        ActivityHistory activity) {
+        ActivityHistory activity,
+        SortedMap<String, Long> completionTokens) {
     /** The limit on payers plus workers in one batch. */
     public static final int MAX_ENTRIES = 4096;
 
@@ -34,6 +36,7 @@ public record UsageBatch(
     public UsageBatch {
         payers = Collections.unmodifiableSortedMap(new TreeMap<>(payers));
         workers = Collections.unmodifiableSortedMap(new TreeMap<>(workers));
+        completionTokens = Collections.unmodifiableSortedMap(new TreeMap<>(completionTokens));
     }
 
     /** Creates a batch without activity, as in a pool whose feature level does not replicate it. */
@@ -53,12 +56,21 @@ public record UsageBatch(
                 payers,
                 workers,
                 unproven,
-                ActivityHistory.EMPTY);
+                ActivityHistory.EMPTY,
+                new TreeMap<>());
     }
 
     public UsageBatch withSequence(long otherSequence) {
         return new UsageBatch(
-                coordinator, run, otherSequence, atMillis, payers, workers, unproven, activity);
+                coordinator,
+                run,
+                otherSequence,
+                atMillis,
+                payers,
+                workers,
+                unproven,
+                activity,
+                completionTokens);
     }
 
     /** Whether it only reports activity that costs nothing, such as failed or queued requests. */

@@ -36,6 +36,7 @@ import coop.sahkar.coordinator.gateway.admin.PolicyPage;
 import coop.sahkar.coordinator.gateway.admin.PoolMonitor;
 import coop.sahkar.coordinator.gateway.admin.PoolPages;
 import coop.sahkar.coordinator.gateway.admin.PoolRoutes;
+import coop.sahkar.coordinator.gateway.admin.ProfileRoutes;
 import coop.sahkar.coordinator.gateway.admin.RecordRoute;
 import coop.sahkar.coordinator.gateway.anthropic.AnthropicService;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
@@ -481,6 +482,7 @@ public final class Gateway implements AutoCloseable {
         new OperatorRoutes(accounts, pool::status).services().forEach(builder::service);
         new InvitationRoutes(pool, options).services().forEach(builder::service);
         new AccountRoutes(pool).services().forEach(builder::service);
+        new ProfileRoutes(pool).services().forEach(builder::service);
         new PeopleRoutes(pool.accessControl()).services().forEach(builder::service);
 
         MachineRoutes machine = new MachineRoutes(pool, tools, forwarder);

@@ -449,6 +449,7 @@ public final class PoolStatusView {
                                 .setOpenHours(donor.openHours())
                                 .setUnloadIdleSeconds(donor.unloadIdleSeconds()))
                 .setPaused(donor.paused())
+                .setShortOfMemory(donor.shortOfMemory())
                 .putAllStoredBytes(donor.storedBytes())
                 .setDropsLargePackets(donor.dropsLargePackets())
                 .setResumesAtMillis(donor.resumesAtMillis());

@@ -44,8 +44,8 @@ public final class MachineActivities {
         PREPARING,
         NO_MODELS,
         NONE_ALLOWED,
-        ON_PROBATION,
         TOO_SMALL,
+        ON_PROBATION,
         MODEL_UNAVAILABLE,
         NOT_LOADED,
         UNSTEADY,
@@ -88,6 +88,11 @@ public final class MachineActivities {
                             Kind.EXCLUDED,
                             "The pool has excluded it. Its worker prints the reason, and an operator can readmit it.");
         }
+        if (!worker.getPresent() && worker.getShortOfMemory()) {
+            return activity(
+                    Kind.PAUSED,
+                    "It is paused while other programs need its memory. Close them, or run 'sahkar resume' on it.");
+        }
         if (!worker.getPresent()) {
             return worker.getPaused()
                     ? activity(
@@ -125,7 +130,7 @@ public final class MachineActivities {
         if (!served.isEmpty()) {
             return activity(
                     Kind.SPARE,
-                    "It is a spare for %s, and takes requests when other machines are busy or leave.%s"
+                    "It is a spare for %s, takes requests when other machines are busy or leave, and earns for being ready.%s"
                             .formatted(names(served), advice(worker)));
         }
         List<String> coming =
@@ -173,11 +178,6 @@ public final class MachineActivities {
                     "It is idle, because its limits allow none of the pool's models, such as %s. 'sahkar limits' changes that."
                             .formatted(namesOf(status.getModelsList())));
         }
-        if (worker.getOnProbation()) {
-            return new Activity(
-                    Kind.ON_PROBATION,
-                    "It is idle until another machine has checked its results; in a pool with members, that must be a member's.");
-        }
         long layerBytes =
                 allowed.stream()
                         .mapToLong(
@@ -191,6 +191,11 @@ public final class MachineActivities {
                             .formatted(
                                     ByteSizes.format(PoolCapacity.lentBytes(worker)),
                                     ByteSizes.format(layerBytes)));
+        }
+        if (worker.getOnProbation()) {
+            return new Activity(
+                    Kind.ON_PROBATION,
+                    "It is idle until another machine has checked its results; in a pool with members, that must be a member's.");
         }
         return reasonAmong(allowed, worker);
     }

@@ -25,6 +25,7 @@ import coop.sahkar.proto.v1.CheckResult;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.Coordinators;
 import coop.sahkar.proto.v1.DonorTerms;
+import coop.sahkar.proto.v1.MachineDays;
 import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerLatencies;
 import coop.sahkar.proto.v1.PoolNotice;
@@ -43,6 +44,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -50,6 +52,9 @@ import org.slf4j.LoggerFactory;
 /** One worker's control stream, from its hello to its end. */
 final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerConnection.class);
+
+    /** A busy machine's history changes with every usage batch, which is not worth a notice. */
+    private static final long HISTORY_INTERVAL_MILLIS = 30_000;
 
     private static final long CLOCK_INTERVAL_MILLIS = 60_000;
 
@@ -73,6 +78,8 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     private WorkerTraits traits = WorkerTraits.NONE;
     private ByteString tailKey = ByteString.EMPTY;
     private PoolNotice sentNotice = PoolNotice.getDefaultInstance();
+    private Optional<MachineDays> history = Optional.empty();
+    private long historyAtMillis;
     private boolean directLinks;
     private long instance;
     private long lease;
@@ -376,7 +383,13 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             long inMillis = 1_000L * leaving.getResumesInSeconds();
             long resumesAt = inMillis > 0 ? service.unixMillis() + inMillis : 0;
             leases().updateDonor(
-                            workerId, lease, old -> old.withPause(leaving.getPaused(), resumesAt));
+                            workerId,
+                            lease,
+                            old ->
+                                    old.withPause(
+                                            leaving.getPaused(),
+                                            resumesAt,
+                                            leaving.getShortOfMemory()));
             leases().onLeaving(workerId, lease);
         }
     }
@@ -434,7 +447,16 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
     }
 
     /** Sends what the donor should know about the pool, unless unchanged. */
-    synchronized void sendNotice(PoolNotice notice) {
+    synchronized void sendNotice(
+            PoolNotice withoutHistory, Supplier<Optional<MachineDays>> latest) {
+        long now = service.liveness().clockMillis();
+        if (history.isEmpty() || now - historyAtMillis >= HISTORY_INTERVAL_MILLIS) {
+            history = latest.get();
+            historyAtMillis = now;
+        }
+        PoolNotice notice =
+                history.map(days -> withoutHistory.toBuilder().setHistory(days).build())
+                        .orElse(withoutHistory);
         if (phase == Phase.ADMITTED && !notice.equals(sentNotice)) {
             sentNotice = notice;
             send(CoordinatorMessage.newBuilder().setNotice(notice).build());

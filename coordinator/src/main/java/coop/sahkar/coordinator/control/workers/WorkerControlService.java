@@ -624,7 +624,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                             standings,
                             assignments.lastCopies(id).stream()
                                     .map(held -> held.getModelId())
-                                    .collect(Collectors.toSet())));
+                                    .collect(Collectors.toSet())),
+                    () -> MachineHistories.of(state.dashboard(), id, unixMillis()));
         }
     }
 
@@ -637,7 +638,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                                 byAnotherProcess
                                         ? "; if two run with one --id or one data directory, stop one"
                                         : ""),
-                byAnotherProcess ? Wire.DUPLICATE_WORKER_FIELD : "",
+                byAnotherProcess ? Wire.DUPLICATE_WORKER_FIELD : Wire.SUPERSEDED_STREAM_FIELD,
                 0);
     }
 

@@ -362,6 +362,16 @@ public sealed interface Command {
     /** Adds a user's report of a response. */
     record ReportResponse(Moderation.Report report) implements OfModeration {}
 
+    /** Sets an account's public name; an empty one removes it. From feature level 24. */
+    record SetPublicName(String accountId, String name) implements OfModeration {}
+
+    /**
+     * Files a guest's application for membership. From feature level 24.
+     *
+     * @param atMillis Unix time; 0 withdraws the application
+     */
+    record SetApplication(String accountId, String text, long atMillis) implements OfModeration {}
+
     /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}
 
@@ -405,7 +415,7 @@ public sealed interface Command {
     record PostUsage(UsageBatch batch) implements Command {}
 
     /**
-     * Adds events to the dashboard.
+     * Adds events to the dashboard, and counts the workers' time online.
      *
      * @param atMillis the Unix time of the workers' changes
      * @param workers the changes that the leader observed, by worker id

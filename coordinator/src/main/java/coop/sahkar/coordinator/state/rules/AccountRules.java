@@ -64,7 +64,8 @@ final class AccountRules {
                                 existing.createdAtMillis(),
                                 existing.signedUp(),
                                 existing.suspension(),
-                                existing.guest());
+                                existing.guest(),
+                                existing.profile());
         return RuleResult.accept(StateChange.withAccounts(state, registry.with(updated)));
     }
 

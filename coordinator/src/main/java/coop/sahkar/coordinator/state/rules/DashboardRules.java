@@ -5,9 +5,11 @@ import coop.sahkar.coordinator.state.DashboardState;
 import coop.sahkar.coordinator.state.DashboardState.WorkerState;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.MachineHistory;
 import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.RecordEvents;
+import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.proto.Sha256;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -16,7 +18,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
-/** State transitions for the dashboard's events and pseudonym key. Pure. */
+/** State transitions for the dashboard's events, histories and pseudonym key. Pure. */
 public final class DashboardRules {
     /** The same change on at least this many workers at once is reported as a single event. */
     private static final int GROUP_THRESHOLD = 5;
@@ -45,7 +47,52 @@ public final class DashboardRules {
     static RuleResult record(PoolState state, RecordEvents command) {
         return RuleResult.accept(
                 StateChange.withDashboard(
-                        state, record(state.dashboard(), command, state.workers().keySet())));
+                        state,
+                        record(countTime(state, command), command, state.workers().keySet())));
+    }
+
+    /** Counts the time of the workers that change, and of all that are online if that is due. */
+    private static DashboardState countTime(PoolState state, RecordEvents command) {
+        DashboardState dashboard = state.dashboard();
+        if (state.cluster().level() < FeatureLevel.DONORS) {
+            return dashboard;
+        }
+        long now = command.atMillis();
+        boolean due = dashboard.isCountDue(now);
+        SortedMap<String, MachineHistory> histories = new TreeMap<>(dashboard.histories());
+        for (String id : state.workers().keySet()) {
+            boolean online = dashboard.worker(id).isOnline();
+            if ((due && online) || command.workers().containsKey(id)) {
+                histories.put(
+                        id,
+                        histories
+                                .getOrDefault(id, MachineHistory.startingAt(now))
+                                .countUntil(now, online));
+            }
+        }
+        histories.keySet().retainAll(state.workers().keySet());
+        return dashboard.withHistories(histories);
+    }
+
+    /** Adds a batch to the pool's totals and to its workers' histories. */
+    static DashboardState countUsage(PoolState state, UsageBatch batch) {
+        DashboardState dashboard = state.dashboard().plus(batch.activity());
+        if (state.cluster().level() < FeatureLevel.DONORS) {
+            return dashboard;
+        }
+        long now = batch.atMillis();
+        SortedMap<String, MachineHistory> histories = new TreeMap<>(dashboard.histories());
+        batch.completionTokens()
+                .forEach((id, tokens) -> {
+                    if (state.workers().containsKey(id)) {
+                        histories.put(
+                                id,
+                                histories
+                                        .getOrDefault(id, MachineHistory.startingAt(now))
+                                        .plusTokens(tokens, now));
+                    }
+                });
+        return dashboard.withHistories(histories);
     }
 
     /**
@@ -82,6 +129,7 @@ public final class DashboardRules {
                 dashboard.pseudonymKey(),
                 dashboard.activity(),
                 events.stream().limit(DashboardState.MAX_EVENTS).toList(),
-                workers);
+                workers,
+                dashboard.histories());
     }
 }

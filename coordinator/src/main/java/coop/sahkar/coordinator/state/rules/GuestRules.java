@@ -127,6 +127,7 @@ public final class GuestRules {
         Account account = Objects.requireNonNull(state.accounts().accounts().get(accountId));
         Account member =
                 account.withGuest(GuestDetails.invitedBy(account.guest().invitationId()))
+                        .withProfile(account.profile().withApplication("", 0))
                         .withTier(
                                 account.tier().equals(AccessPolicy.GUEST)
                                         ? AccessPolicy.MEMBER

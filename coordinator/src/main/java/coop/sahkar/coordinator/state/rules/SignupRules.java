@@ -10,6 +10,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountIndex;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Invitation.State;
@@ -171,7 +172,8 @@ public final class SignupRules {
                         signUp.atMillis(),
                         true,
                         "",
-                        details(state, signUp, role));
+                        details(state, signUp, role),
+                        DonorProfile.NONE);
         registry = registry.with(account);
         if (invitation != null) {
             registry = registry.with(invitation.afterUse());

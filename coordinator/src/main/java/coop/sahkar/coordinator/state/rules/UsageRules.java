@@ -16,7 +16,7 @@ final class UsageRules {
             case Result.Posted(var next) -> {
                 boolean tracksEarnings = state.cluster().level() >= FeatureLevel.WITHHOLDING;
                 PoolState counted =
-                        StateChange.withDashboard(state, state.dashboard().plus(batch.activity()));
+                        StateChange.withDashboard(state, DashboardRules.countUsage(state, batch));
                 yield RuleResult.accept(
                         StateChange.withLedger(
                                 counted, tracksEarnings ? next : next.withoutEarnings()));

@@ -59,7 +59,8 @@ class MachineActivitiesTest {
                                     .getTermsBuilder()
                                     .addAllowedModels("gemma");
                     case ON_PROBATION -> machine.setOnProbation(true);
-                    case TOO_SMALL -> machine.getHelloBuilder().setMemoryBytes(GIB);
+                    case TOO_SMALL ->
+                            machine.setOnProbation(true).getHelloBuilder().setMemoryBytes(GIB);
                     case MODEL_UNAVAILABLE -> model.setState(ModelState.MODEL_STATE_UNAVAILABLE);
                     case NOT_LOADED -> model.setState(ModelState.MODEL_STATE_ON_DEMAND);
                     case UNSTEADY -> machine.setUnsteady(true);

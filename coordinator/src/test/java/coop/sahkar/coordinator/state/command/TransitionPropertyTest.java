@@ -384,7 +384,8 @@ public class TransitionPropertyTest {
                 workers,
                 wrong ? work.plus(new Work(1, 1)) : Work.NONE,
                 new ActivityHistory(
-                        new TreeMap<>(Map.of(last / 2, new ActivityHistory.Bucket(1, 20, 3)))));
+                        new TreeMap<>(Map.of(last / 2, new ActivityHistory.Bucket(1, 20, 3)))),
+                new TreeMap<>(Map.of(workers.firstKey(), 20L)));
     }
 
     private static CoordinatorRecord coordinator(Random random) {

@@ -201,6 +201,11 @@ public final class AccessTable {
                             .at(PREFER_LEADER)
                             .delete("/v1/account")
                             .level(FeatureLevel.GUESTS),
+                    row("Set a public name, apply for membership", PERSON)
+                            .at(PREFER_LEADER)
+                            .post("/v1/account/public-name", "/v1/account/application")
+                            .delete("/v1/account/public-name", "/v1/account/application")
+                            .level(FeatureLevel.DONORS),
                     row("List own keys and machines", PERSON)
                             .get(
                                     "/v1/account/keys",

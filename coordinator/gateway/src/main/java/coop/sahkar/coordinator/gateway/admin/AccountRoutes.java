@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.MachineService;
 import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.control.workers.MachineActivities;
+import coop.sahkar.coordinator.control.workers.MachineHistories;
 import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
@@ -20,6 +21,7 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.rules.ClaimRules;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.proto.v1.MachineDays;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.List;
 import java.util.Locale;
@@ -131,21 +133,33 @@ public final class AccountRoutes {
             WorkerRecord worker = accounts.localState().workers().get(node.id());
             MachineActivities.Activity activity =
                     activities.of(node.id(), pool.standings().isLockedOut(node.id()));
-            data.addObject()
-                    .put("id", node.id())
-                    .put(
-                            "name",
-                            worker == null || worker.name().isEmpty() ? node.id() : worker.name())
-                    .put("memory_bytes", worker == null ? 0 : worker.memoryBytes())
-                    .put("joined_at", node.joinedAtMillis() / 1_000)
-                    .put(
-                            "unclaimed_micros",
-                            ClaimRules.unclaimedMicros(accounts.localState(), node))
-                    .put("connected", AccountsGrpcService.isOnline(status, node.id()))
-                    .put("state", activity.kind().name().toLowerCase(Locale.ROOT))
-                    .put("activity", activity.text());
+            ObjectNode machine =
+                    data.addObject()
+                            .put("id", node.id())
+                            .put(
+                                    "name",
+                                    worker == null || worker.name().isEmpty()
+                                            ? node.id()
+                                            : worker.name())
+                            .put("memory_bytes", worker == null ? 0 : worker.memoryBytes())
+                            .put("joined_at", node.joinedAtMillis() / 1_000)
+                            .put(
+                                    "unclaimed_micros",
+                                    ClaimRules.unclaimedMicros(accounts.localState(), node))
+                            .put("connected", AccountsGrpcService.isOnline(status, node.id()))
+                            .put("state", activity.kind().name().toLowerCase(Locale.ROOT))
+                            .put("activity", activity.text())
+                            .putNull("history");
+            MachineHistories.of(pool.dashboard().state(), node.id(), pool.time().unixMillis())
+                    .ifPresent(days -> putHistory(machine.putObject("history"), days));
         }
         return Json.response(200, json);
+    }
+
+    private static void putHistory(ObjectNode json, MachineDays days) {
+        days.getTokensList().forEach(json.putArray("tokens")::add);
+        days.getOnlineSecondsList().forEach(json.putArray("online_seconds")::add);
+        json.put("availability", days.getAvailability());
     }
 
     private HttpResponse addMachine(AdminRequest request) {

@@ -97,6 +97,9 @@ public final class AssemblyRoutes {
         json.set("limits", PolicyPage.limits(caller.tier(), state.settings()));
         Account account = state.accounts().accounts().get(caller.account());
         json.put("has_recovery_code", account != null && !account.guest().recoveryHash().isEmpty());
+        if (account != null) {
+            ProfileRoutes.putProfile(json, account, accounts.members().unixMillis());
+        }
         return Json.response(200, json);
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.LedgerAccount;
@@ -141,6 +142,14 @@ public final class LedgerRoute {
 
     private ObjectNode account(LedgerAccount account, UnaryOperator<String> names) {
         ObjectNode json = Json.object().put("account", names.apply(account.getName()));
+        json.put(
+                "public_name",
+                accounts.localState()
+                        .accounts()
+                        .findByRecordName(account.getName())
+                        .map(Account::publicName)
+                        .filter(name -> !name.isEmpty())
+                        .orElse(null));
         json.put("balance_micros", account.getBalanceMicros());
         json.put("earned_micros", account.getEarnedMicros());
         json.put("spent_micros", account.getSpentMicros());

@@ -29,6 +29,9 @@ import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for the list of members, their signing keys, and what they sign. */
 public final class MemberRoutes {
+    /** The list has this many of the oldest applications. */
+    private static final int MAX_APPLICANTS = 100;
+
     private final AccountService accounts;
 
     public MemberRoutes(AccountService accounts) {
@@ -51,7 +54,7 @@ public final class MemberRoutes {
                 InvitationRoutes.smallPost(this::submit));
     }
 
-    /** Lists members, operators, and candidates for admission. */
+    /** Lists members, operators, and candidates for admission; for members, also the applicants. */
     private HttpResponse list(AdminRequest request) {
         PoolState state = accounts.localState();
         SortedSet<String> voters = VoteRules.members(state);
@@ -64,6 +67,15 @@ public final class MemberRoutes {
                 .sorted(Comparator.comparing(state.accounts()::nameOf))
                 .forEach(id ->
                         data.add(json(state, id, voters).put("operator", operators.contains(id))));
+        long now = accounts.members().unixMillis();
+        ArrayNode applicants = json.putArray("applicants");
+        state.accounts().accounts().values().stream()
+                .filter(account -> request.caller().isVouched() && account.isApplicant(now))
+                .sorted(Comparator.comparingLong(account -> account.profile().appliedAtMillis()))
+                .limit(MAX_APPLICANTS)
+                .forEach(account ->
+                        ProfileRoutes.putProfile(
+                                applicants.addObject().put("name", account.name()), account, now));
         return Json.response(200, json);
     }
 

@@ -102,6 +102,7 @@ public final class PeopleRoutes {
         }
         long sinceMillis = 1_000 * Long.parseLong(since);
         boolean suspendedOnly = "true".equals(query.get("suspended"));
+        boolean applicantsOnly = "true".equals(query.get("applicants"));
         return account ->
                 (account.name().toLowerCase(Locale.ROOT).contains(text)
                                 || account.id().equals(text))
@@ -109,11 +110,13 @@ public final class PeopleRoutes {
                         && (invitation.isEmpty()
                                 || account.guest().invitationId().equals(invitation))
                         && account.createdAtMillis() >= sinceMillis
+                        && (!applicantsOnly || account.isApplicant(directory.nowMillis))
                         && !(suspendedOnly && account.suspension().isEmpty());
     }
 
     /** What the list shows of each account, indexed once per request. */
     private final class Directory {
+        private final long nowMillis = accounts.members().unixMillis();
         private final PoolState state;
         private final Set<String> operators;
         private final Set<String> members;
@@ -152,24 +155,26 @@ public final class PeopleRoutes {
 
         ObjectNode json(Account account) {
             GuestDetails guest = account.guest();
-            return Json.object()
-                    .put("object", "person")
-                    .put("id", account.id())
-                    .put("name", account.name())
-                    .put("role", role(account).label())
-                    .put("tier", account.tier())
-                    .put("created_at", account.createdAtMillis() / 1_000)
-                    .put(
-                            "active_at",
-                            guest.activeDay() == 0
-                                    ? null
-                                    : TimeUnit.DAYS.toSeconds(guest.activeDay()))
-                    .put("invitation", Strings.emptyToNull(guest.invitationId()))
-                    .put("suspension", Strings.emptyToNull(account.suspension()))
-                    .put("votes", voters.contains(account.id()))
-                    .put("machines", machines.count(account.id()))
-                    .put("tokens_today", tokens.getOrDefault(account.id(), 0L))
-                    .put("reports", reports.getOrDefault(account.id(), 0));
+            ObjectNode json =
+                    Json.object()
+                            .put("object", "person")
+                            .put("id", account.id())
+                            .put("name", account.name())
+                            .put("role", role(account).label())
+                            .put("tier", account.tier())
+                            .put("created_at", account.createdAtMillis() / 1_000)
+                            .put(
+                                    "active_at",
+                                    guest.activeDay() == 0
+                                            ? null
+                                            : TimeUnit.DAYS.toSeconds(guest.activeDay()))
+                            .put("invitation", Strings.emptyToNull(guest.invitationId()))
+                            .put("suspension", Strings.emptyToNull(account.suspension()))
+                            .put("votes", voters.contains(account.id()))
+                            .put("machines", machines.count(account.id()))
+                            .put("tokens_today", tokens.getOrDefault(account.id(), 0L))
+                            .put("reports", reports.getOrDefault(account.id(), 0));
+            return ProfileRoutes.putProfile(json, account, nowMillis);
         }
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
 import coop.sahkar.coordinator.state.DashboardState;
+import coop.sahkar.coordinator.state.MachineHistory;
 import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.PolicySettings;
@@ -195,6 +196,16 @@ public final class PolicyPage {
                 list,
                 "each machine's name, address and owner",
                 "until the pool forgets the machine" + IN_BACKUPS);
+        putStored(
+                list,
+                "each machine's tokens and time online per day, which its donor sees",
+                "its last %d days with activity, until the pool forgets the machine"
+                                .formatted(MachineHistory.DAYS)
+                        + IN_BACKUPS);
+        putStored(
+                list,
+                "an account's optional public name, which anyone sees beside its credits, and a guest's application for membership, which members see",
+                "until its holder removes it, or the account is deleted" + IN_BACKUPS);
         putStored(
                 list,
                 "each account's token count of the day",

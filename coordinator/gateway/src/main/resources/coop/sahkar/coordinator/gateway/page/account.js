@@ -5,12 +5,14 @@ import { sendJson, signOut } from "./api.js";
 import { Copyable, Figures, section, Table } from "./controls.js";
 import { Devices } from "./devices.js";
 import { AccountStatus } from "./governance.js";
+import { MachineHistory } from "./history.js";
 import { bidiIsolate, formatBytes, formatCredits, formatNumber, formatTime, t } from "./i18n.js";
 import { Invitations } from "./invitations.js";
 import { LendMachine } from "./join.js";
 import { describeCreator } from "./keys.js";
 import { h, useState } from "./lib.js";
 import { hasMemberRole } from "./membership.js";
+import { ApplyForMembership, PublicName } from "./profile.js";
 import { GuestRecoveryCode, RecoveryCode, RecoveryReminder, StorageWarning } from "./recovery.js";
 import { ConfirmButton, useAction, useFetch } from "./requests.js";
 import { renderMachineName } from "./ring.js";
@@ -19,18 +21,20 @@ import { Snippets } from "./snippets.js";
 import { Usage } from "./usage.js";
 
 /** @typedef {{ id: string, label: string, created_at: number, created_by: string, current: boolean, device?: string, served_by: string[] }} OwnKey */
-/** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, activity?: string, unclaimed_micros: number }} OwnMachine */
+/** @typedef {{ id: string, name: string, memory_bytes: number, joined_at: number, connected: boolean, state?: string, activity?: string, history?: import("./history.js").History | null, unclaimed_micros: number }} OwnMachine */
 
 const POLL_MILLIS = 5_000;
 const LEDGER_POLL_MILLIS = 15_000;
+/** With more machines, their histories start folded. */
+const MAX_OPEN_HISTORIES = 3;
 
 /**
  * What the account's machines have given, beside what it has used.
- * @param {{ name: string }} props
+ * @param {import("./profile.js").Props} props
  */
-function Given({ name }) {
+function Given({ account, onChanged }) {
   const ledger = useFetch(
-    `v1/ledger?${new URLSearchParams({ account: name })}`,
+    `v1/ledger?${new URLSearchParams({ account: account.account ?? "" })}`,
     LEDGER_POLL_MILLIS,
   ).value;
   /** @type {OwnMachine[]} */
@@ -43,7 +47,7 @@ function Given({ name }) {
   const credits = (/** @type {number} */ micros) =>
     formatNumber(micros / 1e6, { maximumSignificantDigits: 3 });
   return (
-    (machines.length > 0 || earned_micros > 0) &&
+    (machines.length > 0 || earned_micros > 0 || account.public_name) &&
     section(
       "given",
       t("youGave"),
@@ -56,6 +60,10 @@ function Given({ name }) {
         ],
       }),
       h("p", {}, t("priorityNote", { times })),
+      h(PublicName, { account, onChanged }),
+      account.role === "guest" &&
+        (machines.length > 0 || account.application) &&
+        h(ApplyForMembership, { account, onChanged }),
     )
   );
 }
@@ -141,6 +149,15 @@ function OwnKeys({ revision }) {
   );
 }
 
+/** @param {Pick<OwnMachine, "connected" | "state" | "activity">} machine */
+function renderStatus({ connected, state, activity }) {
+  const absence = state === "paused" ? "paused" : "status_away";
+  return [
+    h("span", { class: connected ? "good" : "state" }, t(connected ? "online" : absence)),
+    h("small", { lang: "en" }, activity),
+  ];
+}
+
 /** @param {{ about: import("./about.js").About | null, lends: boolean }} props */
 function OwnMachines({ about, lends }) {
   const action = useAction();
@@ -169,18 +186,11 @@ function OwnMachines({ about, lends }) {
     h(Table, {
       name: "own-machines",
       titles: [t("machine"), t("status"), t("since"), ""],
-      rows: machines.map(({ id, name, connected, activity, joined_at, unclaimed_micros }) => ({
+      rows: machines.map(({ id, name, joined_at, unclaimed_micros, ...status }) => ({
         key: id,
         cells: [
           [renderMachineName(name), unclaimed_micros > 0 && renderClaim(id, unclaimed_micros)],
-          [
-            h(
-              "span",
-              { class: connected ? "good" : "state" },
-              t(connected ? "online" : "status_away"),
-            ),
-            h("small", { lang: "en" }, activity),
-          ],
+          renderStatus(status),
           formatTime(joined_at),
           h(ConfirmButton, {
             label: t("removeMachine"),
@@ -196,6 +206,11 @@ function OwnMachines({ about, lends }) {
       })),
     }),
     action.error,
+    machines.map(
+      ({ id, name, history }) =>
+        history &&
+        h(MachineHistory, { key: id, name, history, open: machines.length <= MAX_OPEN_HISTORIES }),
+    ),
     h(LendMachine, { about, permitted: lends }),
   );
 }
@@ -243,7 +258,8 @@ export function AccountPage({ about, account, membership, reloadAccount }) {
           !account.suspension && [
             h(Usage, { limits: account.limits }),
             (hasMemberRole(account) || guest) && [
-              h(Given, { name: account.account }),
+              h(Given, { account, onChanged: reloadAccount }),
+              h(OwnMachines, { about, lends: account.lends }),
               h(OwnKeys, {
                 revision: JSON.stringify([membership?.member.device_details, agentKeys]),
               }),
@@ -258,7 +274,6 @@ export function AccountPage({ about, account, membership, reloadAccount }) {
                 }),
               membership && h(RecoveryCode, { membership }),
               membership && h(Devices, { membership }),
-              h(OwnMachines, { about, lends: account.lends }),
             ],
             about &&
               h(Snippets, {

@@ -189,6 +189,42 @@ export function WhatFits({ onChoose }) {
   ];
 }
 
+/** The pool's own models that lack memory, the most urgent first. */
+export function ModelsInNeed() {
+  /** @type {Fit[]} */
+  const down = useFetch("v1/pool/capacity").value?.unavailable ?? [];
+  /** @type {{ name: string, ready: boolean, name_is_taken: boolean, context_missing_bytes: number, holders: number[][] }[]} */
+  const models = useFetch("v1/pool").value?.models ?? [];
+  const running = models.filter((model) => model.ready && !model.name_is_taken);
+  const values = (/** @type {string} */ name, bytes = 0) => ({
+    model: bidiIsolate(name),
+    size: formatMemory(bytes),
+  });
+  const needs = [
+    ...down
+      .filter((fit) => fit.missing_bytes > 0)
+      .map((fit) => t("needsToRun", values(fit.name, fit.missing_bytes))),
+    ...running
+      .filter((model) => model.context_missing_bytes > 0)
+      .map((model) => t("needsForContext", values(model.name, model.context_missing_bytes))),
+    ...running
+      .filter((model) => model.holders.some(([, , holders]) => holders === 1))
+      .map((model) => t("needsSpare", values(model.name))),
+  ];
+  return (
+    needs.length > 0 &&
+    section(
+      "in-need",
+      t("modelsInNeed"),
+      h(
+        "ul",
+        {},
+        needs.map((need) => h("li", { key: need }, need)),
+      ),
+    )
+  );
+}
+
 /** What one more machine would make possible. */
 export function OneMoreMachine() {
   const list = useFetch("v1/pool/capacity").value;

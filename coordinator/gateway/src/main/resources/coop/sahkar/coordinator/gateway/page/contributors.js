@@ -8,6 +8,7 @@ import { useFetch } from "./requests.js";
 /**
  * @typedef {object} Balance
  * @property {string} account
+ * @property {string | null} public_name
  * @property {number} balance_micros
  * @property {number} earned_micros
  * @property {number} spent_micros
@@ -113,7 +114,7 @@ export function Contributors({ account }) {
         h(
           "li",
           { key: contributor.account },
-          h("bdi", {}, displayName(contributor.account)),
+          h("bdi", {}, contributor.public_name ?? displayName(contributor.account)),
           " ",
           h("small", {}, formatRoundedCredits(contributor.earned_micros)),
         ),

@@ -26,6 +26,8 @@ import { Tabs, useSection } from "./tabs.js";
  * @property {boolean} guests_serve whether its requests may reach guests' machines
  * @property {Record<string, number | null>} limits
  * @property {boolean} has_recovery_code for guests
+ * @property {string | null} [public_name]
+ * @property {import("./profile.js").Application | null} [application]
  */
 
 const SECTIONS = /** @type {const} */ (["votes", "rules", "members", "record"]);
@@ -154,7 +156,10 @@ export function GovernancePage({ about, account, membership, proposals }) {
     h("ul", { class: "cards" }, open.map(renderProposal)),
     mayPropose && [
       h("h2", {}, t("motionTitle")),
-      h(MotionForm, { members: members.value?.data ?? [], propose }),
+      h(MotionForm, {
+        members: [...(members.value?.data ?? []), ...(members.value?.applicants ?? [])],
+        propose,
+      }),
     ],
     decided.length > 0 && h("h2", {}, t("decidedVotes")),
     h("ul", { class: "cards" }, decided.slice(0, MAX_DECIDED_SHOWN).map(renderProposal)),
@@ -191,7 +196,7 @@ export function GovernancePage({ about, account, membership, proposals }) {
     rules,
     members: [
       members.error,
-      members.value && h(Members, { members: members.value.data }),
+      members.value && h(Members, members.value),
       h(Contributors, { account }),
     ],
     record: h(PublicRecord, {

@@ -1,7 +1,7 @@
 // The page that shows the command for lending a computer to the pool.
 
 import { AccountRequired } from "./about.js";
-import { OneMoreMachine } from "./capacity.js";
+import { ModelsInNeed, OneMoreMachine } from "./capacity.js";
 import { Copyable } from "./controls.js";
 import { t } from "./i18n.js";
 import { InstallCommand, isEncrypted, MemoryChoice, PhoneNotice } from "./install.js";
@@ -65,6 +65,7 @@ export function JoinPage({ about, account }) {
     account?.account || !isEncrypted(about)
       ? h(LendMachine, { about, permitted: account?.lends === true })
       : [h(PhoneNotice, {}), h(AccountRequired, { about, reason: "joinNeedsAccount" })],
+    h(ModelsInNeed, {}),
     h(OneMoreMachine, {}),
     h("h2", {}, t("joinNext")),
     h(

@@ -36,13 +36,24 @@ function Group({ group, members }) {
   ];
 }
 
-/** @param {{ members: ListedMember[] }} props */
-export function Members({ members }) {
+/** @typedef {{ name: string, application: import("./profile.js").Application }} Applicant */
+
+/** @param {Applicant} applicant */
+function renderApplicant({ name, application }) {
+  return h("li", { key: name }, h("strong", {}, name), " ", h("bdi", {}, application.text));
+}
+
+/** @param {{ data: ListedMember[], applicants?: Applicant[] }} props */
+export function Members({ data: members, applicants = [] }) {
   return section(
     "members",
     t("members"),
     h(Group, { group: "voters", members: members.filter((member) => member.votes) }),
     h(Group, { group: "operators", members: members.filter((member) => member.operator) }),
     h(Group, { group: "candidates", members: members.filter((member) => !member.votes) }),
+    applicants.length > 0 && [
+      h("h3", {}, t("members_applicants")),
+      h("ul", { id: "applicants" }, applicants.map(renderApplicant)),
+    ],
   );
 }

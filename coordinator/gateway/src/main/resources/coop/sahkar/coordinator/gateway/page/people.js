@@ -26,6 +26,8 @@ import { ConfirmButton, useAction, useFetch } from "./requests.js";
  * @property {number | null} active_at the start of a day, in UTC
  * @property {string | null} invitation
  * @property {string | null} suspension the reason
+ * @property {string | null} public_name
+ * @property {import("./profile.js").Application | null} application
  * @property {boolean} votes
  * @property {number} machines
  * @property {number} tokens_today
@@ -146,6 +148,13 @@ function personCells(person, onInvitation) {
         h("span", { class: "bad" }, t("suspended")),
         h("small", { dir: "auto" }, person.suspension),
       ],
+      person.application && [
+        " ",
+        h("span", { class: "good" }, t("applies")),
+        h("small", { dir: "auto" }, person.application.text),
+      ],
+      person.public_name &&
+        h("small", {}, t("publicNameOf", { name: bidiIsolate(person.public_name) })),
     ],
     tierName(person.tier),
     [
@@ -183,6 +192,18 @@ function personCells(person, onInvitation) {
 
 /** @param {{ filter: Record<string, string>, onChange: (changes: Record<string, string>) => void }} props */
 function Filters({ filter, onChange }) {
+  const tick = (/** @type {string} */ name, /** @type {string} */ label) =>
+    h(
+      "label",
+      { class: "tick" },
+      h("input", {
+        type: "checkbox",
+        checked: filter[name] === "true",
+        onChange: (/** @type {any} */ event) =>
+          onChange({ [name]: event.target.checked ? "true" : "" }),
+      }),
+      label,
+    );
   return h(
     "div",
     { class: "fields" },
@@ -210,17 +231,8 @@ function Filters({ filter, onChange }) {
         ROLES.map((role) => h("option", { key: role, value: role }, t(`roleName_${role}`))),
       ),
     ),
-    h(
-      "label",
-      { class: "tick" },
-      h("input", {
-        type: "checkbox",
-        checked: filter.suspended === "true",
-        onChange: (/** @type {any} */ event) =>
-          onChange({ suspended: event.target.checked ? "true" : "" }),
-      }),
-      t("peopleOnlySuspended"),
-    ),
+    tick("suspended", t("peopleOnlySuspended")),
+    tick("applicants", t("peopleOnlyApplicants")),
   );
 }
 

@@ -65,7 +65,7 @@ public final class PeopleCommand extends Subcommand {
 
     /** Each action lists its options, because an ignored filter would select too many accounts. */
     enum Action {
-        LIST("--invitation --since --search --role --suspended --first --count"),
+        LIST("--invitation --since --search --role --suspended --applicants --first --count"),
         TIER("--tier --reason"),
         SUSPEND("--invitation --since --reason --block"),
         REINSTATE("--invitation --since --reason"),
@@ -170,6 +170,9 @@ public final class PeopleCommand extends Subcommand {
     @Option(names = "--suspended", description = "list: only suspended accounts.")
     private boolean suspended;
 
+    @Option(names = "--applicants", description = "list: only guests who apply for membership.")
+    private boolean applicants;
+
     @Option(names = "--first", paramLabel = "N", description = "list: skip this many accounts.")
     private int first;
 
@@ -230,6 +233,7 @@ public final class PeopleCommand extends Subcommand {
         filter.put("search", search.strip());
         filter.put("role", role.toLowerCase(Locale.ROOT));
         filter.put("suspended", suspended ? "true" : "");
+        filter.put("applicants", applicants ? "true" : "");
         filter.put("first", first);
         filter.put("count", count);
         JsonNode page = operator.http().get(PEOPLE + query(filter));

@@ -31,6 +31,13 @@ final class PeopleReport {
                     person.path("machines").asInt(0),
                     person.path("tokens_today").asLong(0),
                     person.path("reports").asInt(0));
+            if (person.hasNonNull("application")) {
+                notes.append(
+                        "%s applies for membership: %s\n"
+                                .formatted(
+                                        text(person, "name"),
+                                        text(person.path("application"), "text")));
+            }
             if (!suspension.isEmpty()) {
                 notes.append("%s is suspended: %s\n".formatted(text(person, "name"), suspension));
             }

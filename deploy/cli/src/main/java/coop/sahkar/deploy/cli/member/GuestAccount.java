@@ -46,6 +46,9 @@ record GuestAccount(JsonNode json) {
         lines.add(
                 name()
                         + " is a guest, and has no vote; an operator or a vote can admit you as a member.");
+        if (json.has("application")) {
+            lines.add(new OwnProfile(json).application());
+        }
         if (json.hasNonNull("suspension")) {
             lines.add(
                     "The account is suspended: "

@@ -37,6 +37,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -52,7 +53,7 @@ import tools.jackson.databind.JsonNode;
             "",
             "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device adds others with a link. If every device is lost, your recovery code registers a new one at once. Without it, 'replace' takes seven days and is public, so that you can cancel a replacement that you did not ask for.",
             "",
-            "A guest has no signing key, and can use recovery-code, recover with --recovery-code, and delete-account.",
+            "A guest has no signing key, and can use public-name, apply, recovery-code, recover with --recovery-code, and delete-account.",
             ""
         },
         footer = {
@@ -69,12 +70,30 @@ import tools.jackson.databind.JsonNode;
             "  sahkar member replace              if devices and recovery code are lost",
             "  sahkar member cancel-replacement",
             "  sahkar member claim                what this machine earned without an owner",
+            "  sahkar member public-name NAME     be thanked by name; 'off' removes it",
+            "  sahkar member apply TEXT           a guest who lends applies for membership",
+            "  sahkar member cancel-application",
             "  sahkar member delete-account       a guest deletes their own account",
             "",
             "Next step: 'sahkar vote' lists the proposals."
         })
 public final class MemberCommand extends Subcommand {
     private static final int TIMEOUT_SECONDS = 15;
+    private static final List<Action> WITH_ARGUMENTS =
+            List.of(
+                    Action.ADD_DEVICE,
+                    Action.REMOVE_DEVICE,
+                    Action.RECOVER,
+                    Action.PUBLIC_NAME,
+                    Action.APPLY);
+    private static final List<Action> SAME_FOR_GUESTS =
+            List.of(
+                    Action.LIST,
+                    Action.RECOVER,
+                    Action.CLAIM,
+                    Action.PUBLIC_NAME,
+                    Action.APPLY,
+                    Action.CANCEL_APPLICATION);
 
     enum Action {
         SHOW,
@@ -88,6 +107,9 @@ public final class MemberCommand extends Subcommand {
         REPLACE,
         CANCEL_REPLACEMENT,
         CLAIM,
+        PUBLIC_NAME,
+        APPLY,
+        CANCEL_APPLICATION,
         DELETE_ACCOUNT;
 
         @Override
@@ -107,14 +129,14 @@ public final class MemberCommand extends Subcommand {
             arity = "0..1",
             defaultValue = "show",
             description =
-                    "show (the default), list, register, link, recovery-code, add-device, remove-device, recover, replace, cancel-replacement, claim or delete-account.")
+                    "show (the default), list, register, link, recovery-code, add-device, remove-device, recover, replace, cancel-replacement, claim, public-name, apply, cancel-application or delete-account.")
     private Action action = Action.SHOW;
 
     @Parameters(
             index = "1..*",
             paramLabel = "WHAT",
             description =
-                    "add-device: the code that the new device shows; remove-device: a device's id; recover: your account's name, if this machine signs for several.")
+                    "add-device: the code that the new device shows; remove-device: a device's id; recover: your account's name, if this machine signs for several; public-name: the name; apply: what the members read.")
     private List<String> arguments = List.of();
 
     @Option(
@@ -126,9 +148,7 @@ public final class MemberCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException {
-        if (!arguments.isEmpty()
-                && !List.of(Action.ADD_DEVICE, Action.REMOVE_DEVICE, Action.RECOVER)
-                        .contains(action)) {
+        if (!arguments.isEmpty() && !WITH_ARGUMENTS.contains(action)) {
             throw new CommandFailure(
                     ExitCode.USAGE, "'sahkar member %s' takes no argument.".formatted(action));
         }
@@ -137,7 +157,7 @@ public final class MemberCommand extends Subcommand {
                     ExitCode.USAGE, "--recovery-code belongs to 'sahkar member recover'.");
         }
         Optional<GuestAccount> guest =
-                List.of(Action.LIST, Action.RECOVER, Action.CLAIM).contains(action)
+                SAME_FOR_GUESTS.contains(action)
                         ? Optional.empty()
                         : GuestAccount.fetch(member.http());
         if (guest.isPresent()) {
@@ -161,12 +181,26 @@ public final class MemberCommand extends Subcommand {
             case REPLACE -> sendKey(DeviceKey.loadOrCreate(keyFile()), true);
             case CANCEL_REPLACEMENT -> sign(new Statement.CancelReplacement());
             case CLAIM -> claim();
+            case PUBLIC_NAME ->
+                    print(
+                            OwnProfile.setPublicName(member.http(), String.join(" ", arguments)),
+                            OwnProfile::publicName);
+            case APPLY ->
+                    print(
+                            OwnProfile.apply(member.http(), String.join(" ", arguments)),
+                            OwnProfile::application);
+            case CANCEL_APPLICATION ->
+                    print(OwnProfile.withdrawApplication(member.http()), OwnProfile::application);
             case DELETE_ACCOUNT ->
                     throw new CommandFailure(
                             ExitCode.FAILED,
                             "Only a guest's account can be deleted, with its own API key; 'sahkar member' shows your account.");
         }
         return ExitCode.OK;
+    }
+
+    private void print(OwnProfile profile, Function<OwnProfile, String> text) {
+        output.print(out(), profile::json, () -> text.apply(profile));
     }
 
     private void runAsGuest(GuestAccount guest) throws IOException {
@@ -299,7 +333,8 @@ public final class MemberCommand extends Subcommand {
     }
 
     private void list() {
-        JsonNode members = member.http().get("/v1/members").path("data");
+        JsonNode list = member.http().get("/v1/members");
+        JsonNode members = list.path("data");
         Table table = new Table("NAME", "VOTES", "OPERATOR", "DEVICES", "KEYS REPLACED AT");
         for (JsonNode json : members) {
             Standing standing = new Standing(json);
@@ -320,6 +355,14 @@ public final class MemberCommand extends Subcommand {
                         members.isEmpty()
                                 ? "No members yet; 'sahkar invite' creates a link for one."
                                 : table);
+        for (JsonNode applicant : list.path("applicants")) {
+            note(
+                    TerminalText.escape(
+                            "%s applies for membership: %s"
+                                    .formatted(
+                                            applicant.path("name").asString(""),
+                                            applicant.at("/application/text").asString(""))));
+        }
     }
 
     private void register() {

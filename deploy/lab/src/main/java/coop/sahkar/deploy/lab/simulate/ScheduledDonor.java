@@ -195,7 +195,7 @@ final class ScheduledDonor {
             leases.updateDonor(
                     machine.id(),
                     stream,
-                    old -> old.withPause(paused, paused ? absence.endMillis() : 0));
+                    old -> old.withPause(paused, paused ? absence.endMillis() : 0, false));
             leases.onLeaving(machine.id(), stream);
             exitAtMillis = now + DRAIN_MILLIS;
             handle(new ShardStateMachine.Leave());

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.usage.UsageBuffer;
 import coop.sahkar.coordinator.usage.UsageEvent;
 import coop.sahkar.governance.ledger.UsageBatch;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -34,12 +35,12 @@ final class VirtualUsagePoster {
         this.world = world;
         this.log = log;
         this.random = random;
-        this.usage = new UsageBuffer(coordinator, run);
+        this.usage = new UsageBuffer(coordinator, run, _ -> List.of());
     }
 
     void start() {
         run = random.nextLong();
-        usage = new UsageBuffer(coordinator, run);
+        usage = new UsageBuffer(coordinator, run, _ -> List.of());
         boot++;
         tick(boot);
     }
