@@ -100,6 +100,7 @@ class OpenPoolIT {
     }
 
     private void aGuestLendsAndIsWarned() throws IOException {
+        assertThat(fail("ravi", "member", "apply", "Please.")).contains("who lends a machine");
         succeed(OPERATOR, "notice", "set", "Restart at six.");
         assertThat(chatWarnings("ravi"))
                 .containsExactly("Notice: Restart at six.", PoolWarnings.GUESTS_SERVE);
@@ -116,6 +117,7 @@ class OpenPoolIT {
                         "1")) {
             PublicPool.awaitOutput(worker, "Notice from the pool: Restart at six.");
             assertThat(succeed(OPERATOR, "status")).contains("attic [guest]");
+            aDonorTakesANameAndApplies();
             succeed(HOST, "policy", "set", "guests.need_consent=off", "guests.idle_days=0");
             assertThat(run(OPERATOR, "doctor", "--json").out())
                     .contains("guests_serve_members", "guests_never_expire");
@@ -136,6 +138,20 @@ class OpenPoolIT {
         }
         succeed(OPERATOR, "notice", "clear");
         assertThat(succeed("ravi", "notice")).contains("no notice");
+    }
+
+    private void aDonorTakesANameAndApplies() {
+        assertThat(fail("ravi", "member", "public-name", OPERATOR)).contains("another account");
+        assertThat(succeed("ravi", "member", "public-name", "Ravi's attic"))
+                .contains("under the name Ravi's attic");
+        assertThat(succeed("ravi", "member", "public-name", "off")).contains("no public name");
+        assertThat(succeed("ravi", "member", "apply", "I lend a PC.")).contains("is open until");
+        assertThat(succeed(HOST, "people", "--applicants"))
+                .contains("ravi", "I lend a PC.")
+                .doesNotContain(OPERATOR);
+        succeed("ravi", "member", "cancel-application");
+        await().untilAsserted(() ->
+                assertThat(succeed(HOST, "people", "--applicants")).doesNotContain("ravi"));
     }
 
     /** A file named like the entry must not be read as arguments. */

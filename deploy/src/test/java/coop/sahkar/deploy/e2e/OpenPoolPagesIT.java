@@ -5,99 +5,18 @@ import static org.awaitility.Awaitility.await;
 
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
-import com.microsoft.playwright.options.AriaRole;
 import com.microsoft.playwright.options.BoundingBox;
-import com.microsoft.playwright.options.ColorScheme;
-import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.CoordinatorOptions;
-import coop.sahkar.coordinator.gateway.Gateway;
-import coop.sahkar.coordinator.gateway.core.DownloadSource;
-import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
-import coop.sahkar.coordinator.state.FeatureLevel;
-import coop.sahkar.coordinator.state.command.ReplicatedLog;
-import coop.sahkar.deploy.cli.InProcessCli;
-import coop.sahkar.deploy.server.demo.Distribution;
-import coop.sahkar.model.gguf.ProgressListener;
-import coop.sahkar.model.store.publish.PublishOptions;
-import coop.sahkar.model.store.publish.Publisher;
-import coop.sahkar.proto.tls.JoinToken;
-import coop.sahkar.proto.tls.Joining;
-import coop.sahkar.proto.tls.NodeFolder;
-import coop.sahkar.testing.SystemStage;
-import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.agent.WorkerNode;
-import coop.sahkar.worker.agent.config.Machine;
-import coop.sahkar.worker.agent.config.WorkerListener;
-import coop.sahkar.worker.agent.config.WorkerOptions;
-import java.io.IOException;
-import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.Optional;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
-/**
- * The first week of an open pool, in browsers. The pool has TLS and three coordinators, and every
- * page comes from a follower.
- */
-@SystemStage
-@UsesBrowser
-class OpenPoolPagesIT {
-    private static final int PHONE_WIDTH = 360;
-    private static final int PHONE_HEIGHT = 640;
-    private static final int DESKTOP_WIDTH = 1100;
-    private static final int DESKTOP_HEIGHT = 800;
+/** The first week of an open pool, in browsers. */
+class OpenPoolPagesIT extends AtAFollower {
     private static final String DESCRIPTION = "Free models for the \"Banyan\" forum & its friends";
     private static final String TERMS = "No spam, and nothing unlawful.";
-
-    @TempDir private Path scratch = Path.of("");
-    private final List<AutoCloseable> resources = new ArrayList<>();
-    private final List<EmbeddedCoordinator> coordinators = new ArrayList<>();
-    private Chromium chromium;
-    private String origin = "";
-    private Visitor operator;
-
-    @BeforeEach
-    void startPool() throws Exception {
-        chromium = closeLater(Chromium.start());
-        CoordinatorOptions first = EmbeddedCoordinator.options(scratch, "c1");
-        CaBootstrap.create(
-                first.dataDirectory(),
-                "forest",
-                "c1",
-                List.of(Pool.LOOPBACK),
-                TestDefaults.TIME.unixMillis());
-        Coordinator founder = start(first);
-        await().until(() -> founder.pool().state().cluster().level() == FeatureLevel.SUPPORTED);
-        for (String id : List.of("c2", "c3")) {
-            CoordinatorOptions options = EmbeddedCoordinator.options(scratch, id);
-            JoinToken token = JoinToken.parse(run("identity", "token", "--role", "coordinator"));
-            new Joining(NodeFolder.in(options.dataDirectory()), TestDefaults.TIME)
-                    .join(token, id, List.of(Pool.LOOPBACK));
-            start(options.withJoinAddress(coordinators.getFirst().address()));
-        }
-        assertThat(((ReplicatedLog) founder.pool()).leaderId()).isIn("c1", "c2");
-        origin = "https://" + coordinators.getLast().address();
-        run("policy", "set", "tiers.slow.requests_per_minute=1", "pool.audit_interval_millis=2000");
-        operator = visitor(DESKTOP_WIDTH, DESKTOP_HEIGHT);
-        operator.setApiKey(run("keys", "create", "--account", "asha", "--role", "operator"));
-    }
-
-    @AfterEach
-    void stopPool() throws Exception {
-        for (AutoCloseable resource : resources.reversed()) {
-            resource.close();
-        }
-    }
 
     @Test
     void everyChoreOfTheFirstWeekTakesOnePage() throws Exception {
@@ -131,11 +50,8 @@ class OpenPoolPagesIT {
         review(operator, "open");
         confirm(page);
         page.getByText("Anyone can sign up.").waitFor();
+        publish();
 
-        PublishOptions options =
-                PublishOptions.local(List.of(coordinators.getFirst().address()), TestDefaults.TIME)
-                        .withTransport(coordinators.getFirst().coordinator().transport());
-        closeLater(Publisher.publish(Distribution.bundledModel(), options, ProgressListener.NONE));
         visitor.open("/");
         Locator outage = visitor.page().locator(".outage");
         outage.getByText("none is online").waitFor();
@@ -143,7 +59,7 @@ class OpenPoolPagesIT {
 
         operator.open("/join");
         operator.page().getByText("Get an install command").click();
-        startWorker(operator, "asha-pc");
+        startWorker(operator, "asha-pc", LENT_BYTES);
         await().until(() -> coordinators.getLast().coordinator().models().getFirst().getReady());
     }
 
@@ -198,7 +114,7 @@ class OpenPoolPagesIT {
         page.getByText("Lend your GPU").click();
         page.getByText("Create an account").click();
         InBrowser.signUp(page, "lina");
-        startWorker(lina, "lina-pc");
+        startWorker(lina, "lina-pc", LENT_BYTES);
         lina.open("/account");
         page.locator(".own-machines").getByText("online").waitFor();
         page.locator(".own-machines small")
@@ -307,7 +223,20 @@ class OpenPoolPagesIT {
     }
 
     private void admit(Visitor lina) throws Exception {
+        lina.open("/account");
+        lina.page().getByLabel("A few words for the members").fill("I lend <b>every</b> night");
+        lina.page().getByText("Apply for membership").click();
+        lina.page().getByText("You have applied.").waitFor();
+        review(lina, "applied");
+        operator.open("/together?members");
+        operator.page().locator("#applicants").getByText("I lend <b>every</b> night").waitFor();
         operator.open("/operate?people");
+        operator.page().getByLabel("Only applicants").check();
+        operator.page()
+                .waitForCondition(() -> operator.page().locator(".people tbody tr").count() == 1);
+        review(operator, "applicants");
+        operator.page().getByLabel("Only applicants").uncheck();
+        person("uma").waitFor();
         click(person("lina"), "Admit");
         confirm(operator.page());
         person("lina").locator(".state").getByText("member").waitFor();
@@ -379,17 +308,6 @@ class OpenPoolPagesIT {
         review(operator, "record");
     }
 
-    private static void signUp(Visitor visitor, String path, String name) {
-        visitor.open(path);
-        InBrowser.signUp(visitor.page(), name);
-        visitor.page().getByText("Welcome, \u2068" + name).waitFor();
-    }
-
-    /** An open page keeps polling, and would log the refusals during a block or a lockdown. */
-    private static void leave(Visitor visitor) {
-        visitor.page().navigate("about:blank");
-    }
-
     private Locator person(String name) {
         return operator.page()
                 .locator(".people tbody tr")
@@ -400,100 +318,8 @@ class OpenPoolPagesIT {
                                                 .locator("th bdi:text-is('%s')".formatted(name))));
     }
 
-    private static void click(Locator scope, String button) {
-        scope.getByRole(AriaRole.BUTTON, new Locator.GetByRoleOptions().setName(button)).click();
-    }
-
-    private static void confirm(Page page) {
-        page.getByText("Yes, I am sure").click();
-    }
-
     private static void assertWarningAboveTheFold(Page page) {
         BoundingBox box = page.locator(".public-warning:visible").boundingBox();
         assertThat(box.y).isBetween(0.0, PHONE_HEIGHT - box.height);
-    }
-
-    /** Checks the page, and saves it at the size of a desktop and of a phone. */
-    private static void review(Visitor visitor, String name) throws IOException {
-        Page page = visitor.page();
-        var size = page.viewportSize();
-        page.setViewportSize(DESKTOP_WIDTH, DESKTOP_HEIGHT);
-        visitor.screenshot("open-pool/%s-desktop".formatted(name));
-        page.setViewportSize(PHONE_WIDTH, PHONE_HEIGHT);
-        page.evaluate("scrollTo(0, 0)"); // or the sticky header covers the middle of the picture
-        page.screenshot(
-                new Page.ScreenshotOptions()
-                        .setFullPage(true)
-                        .setPath(Path.of("target/pages/open-pool", name + "-phone.png")));
-        visitor.assertNoProblems();
-        page.setViewportSize(size.width, size.height);
-    }
-
-    /** Starts a worker with the join token of the install command on the donor's page. */
-    private void startWorker(Visitor donor, String name) throws Exception {
-        String command = donor.page().locator("#install-command").textContent();
-        WorkerOptions options =
-                WorkerOptions.builder(
-                                scratch.resolve(name),
-                                coordinators.stream().map(EmbeddedCoordinator::address).toList(),
-                                Machine.read())
-                        .name(name)
-                        .joinToken(JoinToken.parse(PublicPool.find("sahkar-join-[\\w-]+", command)))
-                        .address(Pool.LOOPBACK, 0, Pool.LOOPBACK)
-                        .home(Distribution.folder())
-                        .threads(1)
-                        .memoryBytes(1L << 30)
-                        .decodeBytesPerSecond(Pool.WORKER_SPEED)
-                        .build();
-        resources.add(
-                closeLater(WorkerNode.start(options, WorkerListener.NONE, TestDefaults.TIME))
-                        ::abortDrain);
-    }
-
-    private Coordinator start(CoordinatorOptions options) {
-        Coordinator coordinator = closeLater(Coordinator.start(options, TestDefaults.TIME));
-        // Without downloads, the pages have no install command. The test downloads nothing.
-        DownloadSource downloads =
-                new DownloadSource(
-                        Distribution.folder(),
-                        scratch,
-                        scratch.resolve("downloads"),
-                        "1",
-                        Optional.empty());
-        Gateway gateway =
-                closeLater(
-                        Gateway.start(
-                                coordinator,
-                                GatewayOptions.defaults()
-                                        .withAddress(Pool.LOOPBACK, 0)
-                                        .withDownloads(downloads)));
-        String address = Pool.LOOPBACK + ":" + gateway.port();
-        coordinator.announce(address);
-        coordinators.add(new EmbeddedCoordinator(coordinator, gateway, address));
-        return coordinator;
-    }
-
-    private Visitor visitor(int width, int height) {
-        return closeLater(
-                new Visitor(chromium.browser(), origin, width, height, ColorScheme.LIGHT));
-    }
-
-    private String run(String... command) {
-        String[] arguments =
-                Stream.concat(
-                                Stream.of(command),
-                                Stream.of(
-                                        "-c",
-                                        coordinators.getFirst().address(),
-                                        "--data",
-                                        scratch.resolve("c1").toString()))
-                        .toArray(String[]::new);
-        return Pool.succeeded(InProcessCli.run(Map.of("HOME", scratch.toString()), arguments))
-                .strip();
-    }
-
-    private <T extends AutoCloseable> T closeLater(T resource) {
-        resources.add(resource);
-        return resource;
     }
 }

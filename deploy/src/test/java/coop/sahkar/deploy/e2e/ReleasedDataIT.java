@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
+import coop.sahkar.coordinator.state.MachineHistory;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -32,6 +33,7 @@ import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.ledger.ActivityHistory;
@@ -534,6 +536,28 @@ class ReleasedDataIT {
             assertThat(runAsOperator(address, "record"))
                     .contains("for being idle")
                     .doesNotContain("farid", "gone");
+        });
+    }
+
+    @Test
+    void format15KeepsADonorsHistoryNameAndApplication() throws IOException {
+        Path backup = Path.of("src/test/resources/released/15/backup").toAbsolutePath();
+        PoolState stored = PoolBackup.read(Files.readAllBytes(backup));
+        DonorProfile profile = stored.accounts().findByName("ravi").orElseThrow().profile();
+        assertThat(profile.publicName()).isEqualTo("Ravi's attic");
+        assertThat(profile.application()).isEqualTo("I lend a PC.");
+        assertThat(stored.dashboard().histories().values())
+                .flatMap(MachineHistory::days)
+                .singleElement()
+                .satisfies(day -> {
+                    assertThat(day.tokens()).isEqualTo(20);
+                    assertThat(day.onlineMillis()).isPositive();
+                });
+        run(Map.of(), "coordinator", "restore", backup.toString(), "--id", "alpha");
+
+        withLog((address, log) -> {
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+            assertThat(runAsOperator(address, "record")).doesNotContain("attic", "I lend a PC.");
         });
     }
 

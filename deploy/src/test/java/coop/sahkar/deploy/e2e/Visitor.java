@@ -73,7 +73,7 @@ final class Visitor implements AutoCloseable {
 
     /** Stores an API key as if it had been entered on an earlier visit. */
     void setApiKey(String key) {
-        page.addInitScript("localStorage.setItem('sahkar.key', '" + key + "')");
+        page.addInitScript("if (location.host) localStorage.setItem('sahkar.key', '" + key + "')");
     }
 
     /** Opens a page, which must not be wider than the screen. */
