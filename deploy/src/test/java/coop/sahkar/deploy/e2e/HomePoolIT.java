@@ -345,8 +345,7 @@ class HomePoolIT {
         home = desktop.sahkar("home", file, "--port", "8443", "--ollama", "yes");
         awaitOutput(home, "Chat at");
         assertThat(home.output())
-                .contains("http://host.docker.internal:7311")
-                .doesNotContain(":7313");
+                .contains("http://host.docker.internal:7311", "coordinator at 127.0.0.1:8443");
         assertThat(
                         desktop.run(
                                 "curl",

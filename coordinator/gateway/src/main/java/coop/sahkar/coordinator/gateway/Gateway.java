@@ -118,7 +118,7 @@ public final class Gateway implements AutoCloseable {
     private final PoolMonitor poolMonitor;
     private final InFlightRequests openRequests;
     private final PublicCertificates certificates;
-    private final String host;
+    private final GatewayOptions options;
     private final String scheme;
 
     private Gateway(
@@ -127,14 +127,14 @@ public final class Gateway implements AutoCloseable {
             PoolMonitor poolMonitor,
             InFlightRequests openRequests,
             PublicCertificates certificates,
-            String host,
+            GatewayOptions options,
             String scheme) {
         this.server = server;
         this.runner = runner;
         this.poolMonitor = poolMonitor;
         this.openRequests = openRequests;
         this.certificates = certificates;
-        this.host = host;
+        this.options = options;
         this.scheme = scheme;
     }
 
@@ -209,7 +209,7 @@ public final class Gateway implements AutoCloseable {
         }
         String scheme = pool.transport().tls().isPresent() ? "https" : "http";
         return new Gateway(
-                server, runner, poolMonitor, openRequests, certificates, options.host(), scheme);
+                server, runner, poolMonitor, openRequests, certificates, options, scheme);
     }
 
     private static String reason(CompletionException bindFailure) {
@@ -219,12 +219,16 @@ public final class Gateway implements AutoCloseable {
 
     /** Returns the TCP port that the gateway listens on. */
     public int port() {
-        // Not activeLocalPort(), which only finds loopback and wildcard addresses.
-        return Objects.requireNonNull(server.activePort()).localAddress().getPort();
+        // Among several ports, Armeria prefers one at a specific address, such as a bridge's.
+        // activeLocalPort() only finds loopback and wildcard addresses.
+        return options.port() != 0
+                ? options.port()
+                : Objects.requireNonNull(server.activePort()).localAddress().getPort();
     }
 
     /** Returns the gateway's base URL, without a trailing slash. */
     public String url() {
+        String host = options.host();
         String name = host.contains(":") ? "[" + host + "]" : host;
         return scheme + "://" + name + ":" + port();
     }
