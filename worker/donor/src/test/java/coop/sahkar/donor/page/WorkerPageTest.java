@@ -82,7 +82,11 @@ class WorkerPageTest {
         post("limits", "memory=8+GB&hours=10pm-7am&upload=");
 
         assertThat(saved())
-                .isEqualTo(Controls.NONE.with(Limit.MEMORY, "8 GB").with(Limit.HOURS, "10pm-7am"));
+                .isEqualTo(
+                        Controls.NONE
+                                .withoutPause()
+                                .with(Limit.MEMORY, "8 GB")
+                                .with(Limit.HOURS, "10pm-7am"));
     }
 
     @Test
