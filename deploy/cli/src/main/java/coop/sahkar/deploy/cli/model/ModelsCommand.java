@@ -68,7 +68,7 @@ import picocli.CommandLine.Parameters;
             "",
             "A pool may offer more models than fit at once. A request loads its model, and idle models give way, least recently used first. A pinned model stays loaded.",
             "",
-            "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once, and so is one that 'sahkar home' is still adding. The other versions of its name go with it. Every machine then deletes its layers, but never a publisher's own file.",
+            "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once, and so is one that a home pool is still adding. The other versions of its name go with it. Every machine then deletes its layers, but never a publisher's own file.",
             "",
             "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
             "",
