@@ -43,11 +43,6 @@ public final class ProfileService extends AdminServiceBase {
     }
 
     private void change(Caller caller, Command command) {
-        if (!caller.hasOwnKey()) {
-            throw new AccountService.RefusedException(
-                    AccountService.Reason.FORBIDDEN,
-                    "Another account issued this API key, so it cannot speak for you; use a key of your own.");
-        }
         changes.acquire(caller.account());
         act(caller, command);
     }

@@ -472,6 +472,7 @@ class AccessTableTest {
                     case USER -> users(setup);
                     case KEY_HOLDER -> VALID_KEYS;
                     case PERSON -> EnumSet.range(Sender.GUEST, Sender.OPERATOR);
+                    case ACCOUNT_HOLDER -> Set.of(Sender.GUEST, Sender.MEMBER, Sender.OPERATOR);
                     case PERSON_OR_HOST -> EnumSet.range(Sender.GUEST, Sender.HOST_KEY);
                     case MEMBER -> EnumSet.range(Sender.MEMBER, Sender.OPERATOR);
                     case MEMBER_OR_HOST -> EnumSet.range(Sender.MEMBER, Sender.HOST_KEY);

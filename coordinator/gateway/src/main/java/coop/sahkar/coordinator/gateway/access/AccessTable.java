@@ -4,6 +4,7 @@ import static coop.sahkar.coordinator.gateway.access.Location.CA_KEY_HOLDER;
 import static coop.sahkar.coordinator.gateway.access.Location.LEADER;
 import static coop.sahkar.coordinator.gateway.access.Location.OWNER;
 import static coop.sahkar.coordinator.gateway.access.Location.PREFER_LEADER;
+import static coop.sahkar.coordinator.gateway.access.Permission.ACCOUNT_HOLDER;
 import static coop.sahkar.coordinator.gateway.access.Permission.ANYONE;
 import static coop.sahkar.coordinator.gateway.access.Permission.ANY_NODE;
 import static coop.sahkar.coordinator.gateway.access.Permission.COORDINATOR_NODE;
@@ -201,7 +202,7 @@ public final class AccessTable {
                             .at(PREFER_LEADER)
                             .delete("/v1/account")
                             .level(FeatureLevel.GUESTS),
-                    row("Set a public name, apply for membership", PERSON)
+                    row("Set a public name, apply for membership", ACCOUNT_HOLDER)
                             .at(PREFER_LEADER)
                             .post("/v1/account/public-name", "/v1/account/application")
                             .delete("/v1/account/public-name", "/v1/account/application")

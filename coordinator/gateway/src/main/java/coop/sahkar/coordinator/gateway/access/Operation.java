@@ -102,8 +102,15 @@ public record Operation(
                             .formatted(caller.name()),
                     false);
         }
+        if (permission == Permission.ACCOUNT_HOLDER && caller.canManageOwnKeys()) {
+            return new Denial.Forbidden(
+                    "Another account issued this API key for %s, so it cannot speak for them. Use a key of your own."
+                            .formatted(caller.name()),
+                    false);
+        }
         String description =
-                permission == Permission.PERSON && caller.isHost()
+                (permission == Permission.PERSON || permission == Permission.ACCOUNT_HOLDER)
+                                && caller.isHost()
                         ? "the coordinator's own key has no account"
                         : caller.describe();
         // GET /v1/fit was released with 403 for visitors.
@@ -145,7 +152,8 @@ public record Operation(
             this.permission = permission;
             this.forbiddenMessage =
                     switch (permission) {
-                        case PERSON -> "This needs the API key of a personal account; {caller}.";
+                        case PERSON, ACCOUNT_HOLDER ->
+                                "This needs the API key of a personal account; {caller}.";
                         case VOTER ->
                                 "Only members can vote, each with their own key (SAHKAR_API_KEY); {caller}.";
                         default -> "This is only for " + permission.description() + "; {caller}.";

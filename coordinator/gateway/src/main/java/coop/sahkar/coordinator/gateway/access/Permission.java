@@ -17,6 +17,8 @@ public enum Permission {
     KEY_HOLDER("any API key"),
     /** The key of a guest, member or operator; not a service's key or the host key. */
     PERSON("personal accounts"),
+    /** Like {@link #PERSON}, unless another account issued the key. */
+    ACCOUNT_HOLDER("personal accounts, with a key of their own"),
     PERSON_OR_HOST("personal accounts, the host key"),
     /** A member's or operator's key; not the host key. */
     MEMBER("members"),
@@ -71,6 +73,7 @@ public enum Permission {
             case ANYONE, MONITORING, USER -> true;
             case KEY_HOLDER -> caller.authenticated();
             case PERSON -> caller.canManageOwnKeys();
+            case ACCOUNT_HOLDER -> caller.canManageOwnKeys() && caller.hasOwnKey();
             case PERSON_OR_HOST -> caller.canManageOwnKeys() || caller.isOperator();
             case MEMBER -> caller.canVote();
             case MEMBER_OR_HOST -> caller.canVote() || caller.isOperator();
