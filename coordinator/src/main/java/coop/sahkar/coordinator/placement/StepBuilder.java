@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
+import com.google.common.collect.Comparators;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.placement.Move.Goal;
 import coop.sahkar.coordinator.placement.Move.State;
@@ -162,10 +163,18 @@ final class StepBuilder {
         }
     }
 
+    /**
+     * Returns the absence that keeps a model from having a chain. A target that was made without
+     * downloads, to unblock other moves, may name one although no worker is absent.
+     */
+    private PlanModel.Absence awaited(ModelProgress model) {
+        return Comparators.min(
+                model.resident.awaited(), activity.absence(model.model).at(activity.nowMillis()));
+    }
+
     /** A leaving worker does not wait for a replacement that cannot exist. */
     private void releaseIfUnplaceable(ModelProgress model) {
-        if (model.resident.awaited() == PlanModel.Absence.NONE
-                && !model.model.hasRoute(model.wanted)) {
+        if (awaited(model) == PlanModel.Absence.NONE && !model.model.hasRoute(model.wanted)) {
             List.copyOf(model.outgoing).stream()
                     .filter(shard -> active.isLeaving(shard.workerId()))
                     .forEach(this::remove);
@@ -421,11 +430,11 @@ final class StepBuilder {
     private void describeMoves() {
         prefetches.forEach(shard -> describe(model(shard.modelId()), State.DOWNLOADING, 0));
         for (ModelProgress model : models.values()) {
-            if (model.resident.awaited() != PlanModel.Absence.NONE) {
+            if (awaited(model) != PlanModel.Absence.NONE) {
                 describe(
                         model,
                         State.ABSENT_WORKER,
-                        activity.absence(model.model).of(model.resident.awaited()));
+                        activity.absence(model.model).of(awaited(model)));
             } else if (!model.loading.isEmpty()) {
                 boolean stored = model.loading.stream().allMatch(active::hasLayers);
                 describe(model, stored ? State.LOADING : State.DOWNLOADING, 0);

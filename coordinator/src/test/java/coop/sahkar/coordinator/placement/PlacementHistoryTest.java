@@ -117,6 +117,11 @@ class PlacementHistoryTest {
     }
 
     @Test
+    void aTargetWithoutDownloadsAwaitsNoWorker() {
+        runWithAndWithoutGuests(16_808_484_554L);
+    }
+
+    @Test
     void anOverflowDoesNotRenewAWaitForResponses() {
         runWithAndWithoutGuests(2_409);
     }
