@@ -35,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  * </ul>
  *
  * <p>The caller calls {@link #poll} until it returns null, after each {@link #add} and each {@link
- * #onAck}.
+ * #onAck}, and once more after {@link #pacingNanos}.
  *
  * @param <E> an encoded message
  */
@@ -311,6 +311,13 @@ public final class LinkScheduler<E> {
             releaseUnblocked();
         }
         return piece;
+    }
+
+    /** Returns how soon to poll again without an acknowledgement; 0 for never. */
+    public long pacingNanos(long nowNanos) {
+        return paced && !sessions.isEmpty()
+                ? window.pacingNanos(uplink.isDecoding(nowNanos), nowNanos)
+                : 0;
     }
 
     private int nextPieceBytes(long nowNanos) {

@@ -22,6 +22,7 @@ import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -82,6 +83,7 @@ final class OutboundLink {
     private @Nullable Standby standby;
 
     private boolean welcomed;
+    private boolean pacing;
     private @Nullable SocketLink socket;
 
     /**
@@ -327,13 +329,27 @@ final class OutboundLink {
             return;
         }
         while (socket.isWritable()) {
-            LinkScheduler.Piece<Encoded> piece = scheduler.poll(time.nanoTime());
+            long now = time.nanoTime();
+            LinkScheduler.Piece<Encoded> piece = scheduler.poll(now);
             if (piece == null) {
+                drainAfter(scheduler.pacingNanos(now));
                 break;
             }
             write(piece, socket);
         }
         scheduler.setSocketBytes(socket.pendingBytes());
+    }
+
+    private void drainAfter(long nanos) {
+        if (nanos > 0 && !pacing) {
+            pacing = true;
+            var _ = time.timer().schedule(this::onPaced, nanos, TimeUnit.NANOSECONDS);
+        }
+    }
+
+    private synchronized void onPaced() {
+        pacing = false;
+        drain();
     }
 
     private void write(LinkScheduler.Piece<Encoded> piece, SocketLink target) {

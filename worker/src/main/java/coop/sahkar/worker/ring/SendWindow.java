@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import java.util.ArrayDeque;
+import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -17,7 +18,8 @@ import java.util.concurrent.TimeUnit;
  * shorten it. To see that minimum, the window drains once per period, on all links of a worker at
  * the same moment.
  *
- * <p>Acknowledgements alone open the window, so it needs no timer. Pure; not thread-safe.
+ * <p>A whole window at once would wait in the router's queue, round trip included, and overflow it.
+ * So a token bucket paces the pieces. Pure; not thread-safe.
  */
 final class SendWindow {
     /** Large enough to count as a rate sample in {@link LinkEstimate}. */
@@ -46,6 +48,9 @@ final class SendWindow {
     /** Without an acknowledgement for this long and for three round trips, delivery has stopped. */
     private static final long STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(750);
 
+    /** The token bucket fills this many times as fast as the rate, so that the rate can grow. */
+    private static final double PACING_GAIN = 1.5;
+
     /** The moving averages span about this many acknowledgements. */
     private static final int SMOOTHING = 8;
 
@@ -54,6 +59,7 @@ final class SendWindow {
      *
      * @param deliveredBytes the total acknowledged when it was sent
      * @param deliveredNanos when that total was reached
+     * @param arrivedNanos the same on the peer's clock; empty if the link was idle
      * @param afterDrain whether it is the first of its period
      * @param windowLimited false if the sender had too little to send for the rate to mean much
      */
@@ -62,6 +68,7 @@ final class SendWindow {
             int bytes,
             long deliveredBytes,
             long deliveredNanos,
+            OptionalLong arrivedNanos,
             boolean afterDrain,
             boolean windowLimited) {}
 
@@ -69,7 +76,13 @@ final class SendWindow {
     private long inFlightBytes;
     private long deliveredBytes;
     private long deliveredNanos;
+    private OptionalLong arrivedNanos = OptionalLong.empty();
     private long drainedPeriod = Long.MIN_VALUE;
+
+    /** What the token bucket lacked after the last piece. */
+    private double burstBytes;
+
+    private long lastSentNanos;
 
     // Both one-way delays contain the offset between the clocks, which cancels out in their sum.
     private long minForwardNanos;
@@ -82,8 +95,22 @@ final class SendWindow {
     private long rateSpanNanos;
     private int minWindowBytes = INITIAL_WINDOW_BYTES;
 
-    /** Returns the size of the piece that may be sent now; 0 to wait for an acknowledgement. */
+    /** Returns the size of the piece that may be sent now; 0 to wait. */
     int nextPieceBytes(boolean decoding, long nowNanos) {
+        return pacingNanos(decoding, nowNanos) > 0 ? 0 : pieceInWindow(decoding, nowNanos);
+    }
+
+    /** Returns how long the next piece waits although the window is open; else 0. */
+    long pacingNanos(boolean decoding, long nowNanos) {
+        int piece = pieceInWindow(decoding, nowNanos);
+        double maxBurstBytes = Math.max(minWindowBytes, rate() * allowanceNanos(decoding) / 2);
+        double excess = burstBytes(nowNanos) + piece / 2.0 - maxBurstBytes;
+        return piece == 0 || excess <= 0 || rate() == 0
+                ? 0
+                : (long) Math.ceil(excess / (PACING_GAIN * rate()));
+    }
+
+    private int pieceInWindow(boolean decoding, long nowNanos) {
         if (period(nowNanos) != drainedPeriod) {
             return inFlight.isEmpty() ? MIN_PIECE_BYTES : 0;
         }
@@ -93,6 +120,14 @@ final class SendWindow {
                         MIN_PIECE_BYTES,
                         MAX_PIECE_BYTES);
         return isFull() || inFlightBytes + piece / 2 > windowBytes(decoding) ? 0 : piece;
+    }
+
+    /** No more than is in flight, so that an idle link never waits. */
+    private double burstBytes(long nowNanos) {
+        return Math.clamp(
+                burstBytes - PACING_GAIN * rate() * (nowNanos - lastSentNanos),
+                0,
+                (double) inFlightBytes);
     }
 
     /** True if no further piece can be tracked. */
@@ -131,11 +166,21 @@ final class SendWindow {
         }
         if (inFlight.isEmpty()) {
             deliveredNanos = nowNanos;
+            arrivedNanos = OptionalLong.empty();
         }
+        burstBytes = burstBytes(nowNanos) + bytes;
+        lastSentNanos = nowNanos;
         inFlightBytes += bytes;
         boolean limited = inFlightBytes > windowBytes(true) / 2;
         inFlight.add(
-                new Sent(nowNanos, bytes, deliveredBytes, deliveredNanos, afterDrain, limited));
+                new Sent(
+                        nowNanos,
+                        bytes,
+                        deliveredBytes,
+                        deliveredNanos,
+                        arrivedNanos,
+                        afterDrain,
+                        limited));
     }
 
     /**
@@ -160,7 +205,12 @@ final class SendWindow {
             rateSpanNanos = 0;
             minWindowBytes = MIN_WINDOW_BYTES;
         }
-        double elapsed = (double) Math.max(1, nowNanos - sent.deliveredNanos);
+        arrivedNanos = OptionalLong.of(receivedNanos);
+        // A queue on the way back that drains makes acknowledgements come faster than pieces
+        // arrive.
+        long arrivalNanos = receivedNanos - sent.arrivedNanos.orElse(receivedNanos);
+        double elapsed =
+                (double) Math.max(1, Math.max(arrivalNanos, nowNanos - sent.deliveredNanos));
         bytesPerNano = Math.max(bytesPerNano, (deliveredBytes - sent.deliveredBytes) / elapsed);
     }
 

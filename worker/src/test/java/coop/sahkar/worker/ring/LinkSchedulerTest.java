@@ -20,6 +20,7 @@ import java.util.PriorityQueue;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -75,9 +76,11 @@ final class LinkSchedulerTest {
         final long clockOffset = random.nextLong();
         long freeAt;
         long lastArrival;
+        long maxQueueNanos;
 
         void transmit(int bytes, Runnable onArrival) {
             freeAt = Math.max(now, freeAt) + (long) (bytes * 8_000L / mbit);
+            maxQueueNanos = Math.max(maxQueueNanos, freeAt - now);
             long jitter = (long) (random.nextDouble() * jitterNanos);
             lastArrival = Math.max(lastArrival, freeAt + oneWayNanos + jitter);
             if (!dropsPackets) {
@@ -94,6 +97,7 @@ final class LinkSchedulerTest {
         final Map<Integer, Integer> incomplete = new HashMap<>();
         Consumer<StageMessage> receiver = _ -> {};
         int pieces;
+        boolean pacing;
 
         Link(Home from, Home to) {
             this.from = from;
@@ -120,6 +124,16 @@ final class LinkSchedulerTest {
             for (var next = scheduler.poll(now); next != null; next = scheduler.poll(now)) {
                 Piece<StageMessage> piece = next;
                 from.transmit(piece.length(), () -> arrive(piece));
+            }
+            long nanos = scheduler.pacingNanos(now);
+            if (nanos > 0 && !pacing) {
+                pacing = true;
+                at(
+                        now + nanos,
+                        () -> {
+                            pacing = false;
+                            drain();
+                        });
             }
         }
 
@@ -240,6 +254,33 @@ final class LinkSchedulerTest {
 
         double seconds = runUntil(() -> link.received.size() == chunks);
         assertThat(seconds).isLessThan(1.1 * idealSeconds(chunks));
+    }
+
+    /** The receivers forward the chunks, so acknowledgements wait in their uplinks. */
+    @ParameterizedTest
+    @CsvSource({"20, 15, 32, 70", "20, 15, 48, 75", "20, 15, 128, 90", "50, 40, 128, 80"})
+    void chunksWithPausesBetweenThemOverflowNoRoutersQueue(
+            double rate, long oneWayMillis, int rows, int busyPercent) {
+        mbit = rate;
+        oneWayNanos = oneWayMillis * MILLI;
+        List<Home> homes = List.of(new Home(), new Home(), new Home(), new Home());
+        List<Link> links =
+                IntStream.range(0, 3)
+                        .mapToObj(i -> new Link(homes.get(i), homes.get(i + 1)))
+                        .toList();
+        long periodNanos =
+                (long) (SECOND * idealSeconds(1) * rows / CHUNK_ROWS * 100 / busyPercent);
+        links.get(0).receiver = message -> at(now + periodNanos, () -> links.get(1).send(message));
+        links.get(1).receiver = message -> at(now + periodNanos, () -> links.get(2).send(message));
+
+        for (int i = 0; i < 100; i++) {
+            links.getFirst().send(Pool.frames(chunk(1, i * rows, rows)));
+            runFor(periodNanos);
+        }
+
+        assertThat(homes)
+                .allSatisfy(home -> assertThat(home.maxQueueNanos).isLessThan(100 * MILLI));
+        assertThat(links.getLast().received).hasSizeGreaterThan(93);
     }
 
     @Test

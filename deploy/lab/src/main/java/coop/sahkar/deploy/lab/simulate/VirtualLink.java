@@ -63,6 +63,7 @@ final class VirtualLink {
 
     private State state = State.CLOSED;
     private int connection;
+    private long pacedUntilMillis;
     private long lastArrivalMillis;
     private long notBeforeMillis;
     private boolean redeliveryScheduled;
@@ -165,6 +166,18 @@ final class VirtualLink {
             ring.at(
                     from.uplink.transmit(piece.length(), nowNanos()),
                     () -> onPiece(source, piece, sentOn));
+        }
+        long nanos = source.pacingNanos(nowNanos());
+        if (nanos > 0 && ring.nowMillis() >= pacedUntilMillis) {
+            pacedUntilMillis =
+                    ring.nowMillis() + Math.ceilDiv(nanos, TimeUnit.MILLISECONDS.toNanos(1));
+            ring.at(
+                    pacedUntilMillis,
+                    () -> {
+                        if (isOpen(sentOn)) {
+                            sendPieces(source);
+                        }
+                    });
         }
     }
 
