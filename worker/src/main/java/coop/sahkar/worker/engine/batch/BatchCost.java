@@ -191,9 +191,11 @@ final class BatchCost {
         if (narrow.isEmpty()) {
             return fit(wide, times.wide(), 0, ASSUMED_BATCH_ROWS, 0);
         }
+        // Single tokens show only the sum of the two narrow terms, so that is what a batch and one
+        // row cost.
         return wide.isEmpty()
                 ? new Terms(narrowTerms.batchNanos(), narrowTerms.rowNanos(), 0)
-                : fit(wide, times.wide(), narrowTerms.batchNanos(), 0, 0);
+                : fit(wide, times.wide(), narrowTerms.batchNanos() + narrowTerms.rowNanos(), -1, 0);
     }
 
     /**

@@ -44,6 +44,14 @@ class BatchCostTest {
     }
 
     @Test
+    void singleTokensAndChunksOfOneSizeShowWhatAWideBatchCosts() {
+        run(20, 1, 0, 1);
+        run(20, 100, 0, 1);
+
+        assertThat(cost.times().wide().batchNanos()).isCloseTo(30.0 * MILLIS, withinPercentage(10));
+    }
+
+    @Test
     void narrowAndWideBatchesGrowDifferentlyWithDepth() {
         run(4, 20, 0, 1);
         for (int depth = 0; depth < 20_000; depth += 1_000) {
