@@ -2,15 +2,18 @@ package coop.sahkar.worker.cpu;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
@@ -39,6 +42,9 @@ public final class MachineLock implements AutoCloseable {
     private static final int TURN = 0;
     private static final int GATE = 1;
 
+    /** The offset of the machine's random id, which the first worker writes. */
+    private static final int ID = 2;
+
     private final FileChannel file;
     private final Duration maxWait;
     private final Time time;
@@ -50,12 +56,31 @@ public final class MachineLock implements AutoCloseable {
 
     private Future<?> waiting = CompletableFuture.completedFuture(null);
 
-    private boolean contended;
+    private long contendedId;
 
     MachineLock(Path path, Duration maxWait, Time time) throws IOException {
         this.time = time;
-        this.file = FileChannel.open(path, CREATE, WRITE, NOFOLLOW_LINKS);
+        this.file = FileChannel.open(path, CREATE, READ, WRITE, NOFOLLOW_LINKS);
         this.maxWait = maxWait;
+    }
+
+    /** Returns a random id that is not 0. */
+    public static long newId() {
+        return new SecureRandom().nextLong() | 1;
+    }
+
+    /** Two workers that write at once agree from their next wait on. */
+    private long readId() {
+        ByteBuffer id = ByteBuffer.allocate(Long.BYTES);
+        try {
+            if (file.read(id, ID) < Long.BYTES) {
+                var _ = file.write(id.clear().putLong(0, newId()), ID);
+            }
+            return id.getLong(0);
+        } catch (IOException e) {
+            LOG.debug("cannot share an id with other workers: {}", e.toString());
+            return contendedId == 0 ? newId() : contendedId;
+        }
     }
 
     /** Opens the lock of this user's workers that run on the same processors; null on failure. */
@@ -94,7 +119,7 @@ public final class MachineLock implements AutoCloseable {
         } catch (IOException | OverlappingFileLockException e) {
             return null; // no locks in this file system, or another worker in this process
         }
-        contended = true;
+        contendedId = readId();
         CompletableFuture<@Nullable FileLock> granted = new CompletableFuture<>();
         waiting = waiter.submit(() -> await(granted));
         Future<?> timeout =
@@ -111,9 +136,11 @@ public final class MachineLock implements AutoCloseable {
         return turn;
     }
 
-    /** True once another process has held the lock when this one needed it. */
-    public boolean wasContended() {
-        return contended;
+    /**
+     * Returns the id of this lock once another process has held it when this one needed it; else 0.
+     */
+    public long contendedId() {
+        return contendedId;
     }
 
     private void await(CompletableFuture<@Nullable FileLock> granted) {

@@ -105,7 +105,8 @@ final class CostSurveyor {
                         linkRowNanos,
                         (double) links.delayNanos(receiver(session)),
                         flow.chunkRows(receiver(session)),
-                        hasOtherChats));
+                        hasOtherChats,
+                        stage.contention().coresId()));
         RouteCost own =
                 RouteCost.ofStage(
                         sizer.knowsNarrowBatches() ? table.draftBranches() : 0,

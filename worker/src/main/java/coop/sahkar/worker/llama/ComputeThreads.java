@@ -31,6 +31,7 @@ public final class ComputeThreads {
             ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
     private final ReentrantLock turn = new ReentrantLock(true);
     private final ThreadPoolBindings calls;
+    private final long id = MachineLock.newId();
     private final int threads;
     private final boolean needsWholeMachine;
     private final ThreadTuner tuner;
@@ -93,8 +94,12 @@ public final class ComputeThreads {
         try {
             machineTurn = acquireMachine();
             long nowNanos = HARDWARE.nanoTime();
-            boolean sharesCores = machineLock != null && machineLock.wasContended();
-            onTurn.accept(new Contention(nowNanos - startNanos, sharesCores));
+            long machineId = machineLock == null ? 0 : machineLock.contendedId();
+            onTurn.accept(
+                    new Contention(
+                            nowNanos - startNanos,
+                            machineId != 0,
+                            machineId == 0 ? id : machineId));
             calls.use(context, pool, tuner.threads(nowNanos));
             return threads == 1 ? decode.getAsInt() : measure(decode);
         } finally {

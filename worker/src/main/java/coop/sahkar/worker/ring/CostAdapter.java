@@ -38,6 +38,7 @@ public final class CostAdapter {
                 .setDelayNanos((float) hop.delayNanos())
                 .setCreditRows(hop.creditRows())
                 .setHasOtherChats(hop.hasOtherChats())
+                .setCoresId(hop.coresId())
                 .build();
     }
 
@@ -98,7 +99,8 @@ public final class CostAdapter {
                 nanos(hop.getLinkRowNanos()),
                 nanos(hop.getDelayNanos()),
                 rows(hop.getCreditRows()),
-                hop.getHasOtherChats());
+                hop.getHasOtherChats(),
+                hop.getCoresId());
     }
 
     private static StageTimes.Terms fromWire(BatchTimes.Terms terms) {

@@ -7,10 +7,12 @@ package coop.sahkar.worker.stage;
  * @param delayNanos the link's one-way delay
  * @param creditRows the largest chunk that the stage's queues have room for
  * @param hasOtherChats whether sessions of other heads are decoding in the stage
+ * @param coresId see {@link Contention#coresId}
  */
 public record HopCost(
         StageTimes times,
         double linkRowNanos,
         double delayNanos,
         int creditRows,
-        boolean hasOtherChats) {}
+        boolean hasOtherChats,
+        long coresId) {}

@@ -42,12 +42,18 @@ class MachineLockTest {
                         .start();
         try (BufferedReader output = holder.inputReader()) {
             assertThat(output.lines().anyMatch("true"::equals)).isTrue();
+            long id;
             try (MachineLock impatient =
                     new MachineLock(file, Duration.ofMillis(1), Time.system())) {
-                assertThat(impatient.wasContended()).isFalse();
+                assertThat(impatient.contendedId()).isZero();
                 assertThat(impatient.acquire()).isNull();
                 assertThat(impatient.acquire()).isNull();
-                assertThat(impatient.wasContended()).isTrue();
+                assertThat(impatient.contendedId()).isNotZero();
+                id = impatient.contendedId();
+            }
+            try (MachineLock other = new MachineLock(file, Duration.ofMillis(1), Time.system())) {
+                assertThat(other.acquire()).isNull();
+                assertThat(other.contendedId()).isEqualTo(id);
             }
 
             try (MachineLock patient = new MachineLock(file, FOREVER, Time.system())) {

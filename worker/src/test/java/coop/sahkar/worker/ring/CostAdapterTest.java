@@ -16,7 +16,8 @@ class CostAdapterTest {
                         7,
                         8,
                         9,
-                        true);
+                        true,
+                        -10);
 
         assertThat(CostAdapter.fromWire(CostAdapter.toWire(hop))).isEqualTo(hop);
     }
@@ -33,7 +34,8 @@ class CostAdapterTest {
                                         Double.NaN,
                                         -1,
                                         0,
-                                        false)));
+                                        false,
+                                        0)));
 
         assertThat(hop.times().nanos(100, 1_000) + hop.linkRowNanos() + hop.delayNanos())
                 .isFinite()

@@ -233,7 +233,7 @@ public final class BatchScheduler {
         lastBatchAtNanos = doneNanos;
         // The wait for another stage's chunk says nothing about the next batch.
         long nanos = elapsedNanos - stage.contention().waitedNanos();
-        sizer.onComputed(rows, nanos, stage.contention().sharesCores());
+        sizer.onComputed(rows, nanos, stage.contention());
         for (BatchSlice slice : batch.slices()) {
             StageSession session = slice.session();
             session.markRowsComputed(doneNanos);

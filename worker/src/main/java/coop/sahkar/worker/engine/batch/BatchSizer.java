@@ -1,19 +1,17 @@
 package coop.sahkar.worker.engine.batch;
 
-import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.engine.session.StageSession;
 import coop.sahkar.worker.head.HeadGeneration;
 import coop.sahkar.worker.stage.BatchInput;
+import coop.sahkar.worker.stage.Contention;
 import coop.sahkar.worker.stage.HopCost;
 import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageTimes;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.SequencedMap;
-import java.util.Set;
 
 /**
  * Sizes a stage's batches by measured costs: its own and, on a head, those that surveys bring back
@@ -35,7 +33,7 @@ public final class BatchSizer {
     private final BatchCost cost;
     private final int defaultCreditRows;
     private final SequencedMap<RouteStage, HopCost> surveyed = new LinkedHashMap<>();
-    private boolean sharesCores;
+    private Contention contention = Contention.NONE;
 
     /**
      * Creates a sizer that has measured nothing.
@@ -60,8 +58,8 @@ public final class BatchSizer {
         return cost.knowsNarrowBatches();
     }
 
-    void onComputed(BatchInput rows, long nanos, boolean sharedCores) {
-        sharesCores = sharedCores;
+    void onComputed(BatchInput rows, long nanos, Contention met) {
+        contention = met;
         double positions = 0;
         for (int row = 0; row < rows.count(); row++) {
             positions += rows.position[row];
@@ -84,9 +82,9 @@ public final class BatchSizer {
      * unless it is the head. A stage that has not reported is taken to be like this one.
      */
     private RouteTimes route(StageSession session, double depth) {
-        HopCost assumed = new HopCost(times(), 0, 0, defaultCreditRows, false);
+        HopCost assumed = new HopCost(times(), 0, 0, defaultCreditRows, false, 0);
         if (session.index() > 0 || session.forwardsTo() == null) {
-            return new RouteTimes(List.of(assumed), depth, sharesCores ? Set.of(0) : Set.of());
+            return new RouteTimes(List.of(assumed), depth, contention.sharesCores());
         }
         List<HopCost> hops = new ArrayList<>();
         for (RouteStage stage : session.ticket().stages()) {
@@ -98,27 +96,11 @@ public final class BatchSizer {
                                     hop.linkRowNanos(),
                                     hop.delayNanos(),
                                     hop.creditRows(),
-                                    false)
+                                    false,
+                                    contention.coresId())
                             : hop);
         }
-        return new RouteTimes(
-                hops, depth, sharesCores ? onHeadsHost(session.ticket().stages()) : Set.of());
-    }
-
-    /** Returns the indexes of the stages whose address differs from the head's only in its port. */
-    static Set<Integer> onHeadsHost(List<RouteStage> route) {
-        String head = route.getFirst().endpoint();
-        if (RelayEndpoint.relayed(head)) {
-            return Set.of(0);
-        }
-        String host = head.substring(0, head.lastIndexOf(':') + 1);
-        Set<Integer> indexes = new HashSet<>();
-        for (int i = 0; i < route.size(); i++) {
-            if (route.get(i).endpoint().startsWith(host)) {
-                indexes.add(i);
-            }
-        }
-        return indexes;
+        return new RouteTimes(hops, depth, contention.sharesCores());
     }
 
     /** Returns the round trip of the fastest chat beside a prompt; 0 if there is none. */

@@ -63,7 +63,7 @@ final class PrefillPacer {
 
         /** On shared cores, a chunk also holds up chats of which the head knows nothing. */
         private static double bearableNanos(RouteTimes route) {
-            return route.sharingCores().isEmpty()
+            return !route.sharesCores()
                     ? Math.max(
                             (double) MAX_ARRIVAL_WAIT_NANOS,
                             route.bottleneckNanos(2 * StageTimes.TILE_ROWS))

@@ -2,31 +2,40 @@ package coop.sahkar.worker.engine.batch;
 
 import coop.sahkar.worker.stage.HopCost;
 import java.util.List;
-import java.util.Set;
 
 /**
  * The time that rows take on a route, as a pipeline of stages and links. Pure.
  *
  * @param depth the context depth of the rows
- * @param sharingCores the indexes of the stages that take turns on one machine's cores
+ * @param sharesCores whether the first stage takes turns with other workers
  */
-record RouteTimes(List<HopCost> hops, double depth, Set<Integer> sharingCores) {
+record RouteTimes(List<HopCost> hops, double depth, boolean sharesCores) {
     /** Measurements cannot tell smaller gains apart. */
     static final double MIN_GAIN = 1.01;
 
     private static final int MAX_CHUNKS_IN_FLIGHT = 256;
 
+    /**
+     * The chunks in flight cover this many round trips. A link that stalls, as after a lost packet,
+     * lengthens the round trip, and a head that waits for it passes the stall on to every stage.
+     */
+    private static final double ROUND_TRIPS_IN_FLIGHT = 1.5;
+
     /** Returns the time for which a batch occupies the slowest machine or link. */
     double bottleneckNanos(int rows) {
         double nanos = 1;
-        double sharedNanos = 0;
-        for (int i = 0; i < hops.size(); i++) {
-            HopCost hop = hops.get(i);
-            double stageNanos = hop.times().nanos(rows, depth);
-            sharedNanos += sharingCores.contains(i) ? stageNanos : 0;
-            nanos = Math.max(nanos, Math.max(stageNanos, rows * hop.linkRowNanos()));
+        for (HopCost hop : hops) {
+            double machineNanos = hop.coresId() == 0 ? hop.times().nanos(rows, depth) : 0;
+            for (HopCost other : hops) {
+                machineNanos += takeTurns(hop, other) ? other.times().nanos(rows, depth) : 0;
+            }
+            nanos = Math.max(nanos, Math.max(machineNanos, rows * hop.linkRowNanos()));
         }
-        return Math.max(nanos, sharedNanos);
+        return nanos;
+    }
+
+    private static boolean takeTurns(HopCost one, HopCost other) {
+        return one.coresId() != 0 && one.coresId() == other.coresId();
     }
 
     /** Returns the time that a batch takes round an idle ring. */
@@ -49,13 +58,14 @@ record RouteTimes(List<HopCost> hops, double depth, Set<Integer> sharingCores) {
         return hops.size() == 1 ? batchRows : Math.min(batchRows, creditRows);
     }
 
-    /** Returns how many chunks keep the bottleneck busy, with one more for jitter. */
+    /** Returns how many chunks keep the bottleneck busy, with at least one more for jitter. */
     int chunksInFlight(int rows) {
-        if (hops.size() > 1 && sharingCores.size() == hops.size()) {
+        if (hops.size() > 1 && hops.stream().allMatch(hop -> takeTurns(hop, hops.getFirst()))) {
             return 1; // nothing overlaps, and new requests would wait for every further chunk
         }
+        double chunks = roundTripNanos(rows) / bottleneckNanos(rows);
         return Math.clamp(
-                (long) Math.ceil(roundTripNanos(rows) / bottleneckNanos(rows)) + 1,
+                (long) Math.ceil(Math.max(chunks + 1, ROUND_TRIPS_IN_FLIGHT * chunks)),
                 2,
                 MAX_CHUNKS_IN_FLIGHT);
     }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine.batch;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.worker.stage.HopCost;
 import coop.sahkar.worker.stage.StageTimes;
@@ -9,7 +10,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
-import java.util.Set;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -23,9 +24,9 @@ class ChunkPlannerTest {
 
     private static RouteTimes route(StageTimes times, int stages, int creditRows, int depth) {
         return new RouteTimes(
-                Collections.nCopies(stages, new HopCost(times, 0, 0, creditRows, false)),
+                Collections.nCopies(stages, new HopCost(times, 0, 0, creditRows, false, 0)),
                 depth,
-                Set.of());
+                false);
     }
 
     private static List<Integer> chunks(RouteTimes route, int rows, double chatNanos) {
@@ -57,10 +58,32 @@ class ChunkPlannerTest {
         assertThat(chunks(route(CPU, 3, 512, 30), 60, 0)).hasSizeGreaterThan(2);
     }
 
+    private static RouteTimes onCores(long... ids) {
+        return new RouteTimes(
+                LongStream.of(ids).mapToObj(id -> new HopCost(CPU, 0, 0, 512, false, id)).toList(),
+                30,
+                false);
+    }
+
+    @Test
+    void stagesThatReportTheSameCoresAddUpAnywhereInTheRoute() {
+        double one = CPU.nanos(64, 30);
+
+        assertThat(onCores(0, 0, 0).bottleneckNanos(64)).isEqualTo(one);
+        assertThat(onCores(1, 2, 3).bottleneckNanos(64)).isEqualTo(one);
+        assertThat(onCores(1, 2, 0, 2).bottleneckNanos(64)).isEqualTo(2 * one);
+        assertThat(onCores(1, 2, 1, 2, 1).bottleneckNanos(64)).isCloseTo(3 * one, within(1e-3));
+    }
+
+    @Test
+    void aLongRouteHasHalfARoundTripOfChunksToSpare() {
+        assertThat(route(CPU, 8, 512, 30).chunksInFlight(64)).isBetween(12, 13);
+    }
+
     @Test
     void stagesOnTheSameCoresGainNothingFromSeveralBatches() {
         RouteTimes apart = route(CPU, 3, 512, 30);
-        RouteTimes shared = new RouteTimes(apart.hops(), 30, Set.of(0, 1, 2));
+        RouteTimes shared = onCores(7, 7, 7);
 
         assertThat(apart.decodeRows(12)).isEqualTo(4);
         assertThat(shared.decodeRows(12)).isEqualTo(12);

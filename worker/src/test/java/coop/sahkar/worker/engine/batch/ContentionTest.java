@@ -3,7 +3,6 @@ package coop.sahkar.worker.engine.batch;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.RingSimulation;
 import coop.sahkar.worker.stage.Contention;
@@ -11,19 +10,11 @@ import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.Routes;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 
 /** Stages that wait for their compute threads. */
 class ContentionTest {
-    private static final List<RouteStage> ROUTE =
-            Routes.even(3).stream()
-                    .map(stage ->
-                            new RouteStage(
-                                    stage.workerId(), "pc:" + stage.span().end(), stage.span()))
-                    .toList();
+    private static final List<RouteStage> ROUTE = Routes.even(3);
 
     /** Returns the head's batches for a long prompt, on a ring that has measured its costs. */
     private static List<Integer> chunks(Contention contention) {
@@ -56,28 +47,20 @@ class ContentionTest {
 
     @Test
     void aWaitDoesNotCountAsTheCostOfABatch() {
-        assertThat(chunks(new Contention(100_000_000, false)).getFirst())
+        assertThat(chunks(new Contention(100_000_000, false, 0)).getFirst())
                 .isEqualTo(chunks(Contention.NONE).getFirst());
     }
 
     @Test
     void chunksOnSharedCoresAreSingleTiles() {
         assertThat(chunks(Contention.NONE)).anyMatch(rows -> rows >= 128);
-        assertThat(chunks(new Contention(0, true))).allMatch(rows -> rows < 128);
+        assertThat(chunks(new Contention(0, true, 7))).allMatch(rows -> rows < 128);
     }
 
-    @ParameterizedTest
-    @CsvSource({
-        "10.0.0.1:1 10.0.0.11:1 10.0.0.1:2, 2",
-        "[::1]:1 [::1]:2 [::2]:1, 2",
-        "relay://pool:1/a relay://pool:1/b, 1"
-    })
-    void onlyStagesAtTheHeadsAddressShareItsCores(String endpoints, int sharing) {
-        List<RouteStage> route =
-                Stream.of(endpoints.split(" ", -1))
-                        .map(endpoint -> new RouteStage("w", endpoint, new Span(0, 1)))
-                        .toList();
-
-        assertThat(BatchSizer.onHeadsHost(route)).hasSize(sharing).contains(0);
+    /** Stages that take turns gain nothing from a prompt's being divided among them. */
+    @Test
+    void theHeadLearnsFromSurveysWhichStagesTakeTurns() {
+        assertThat(chunks(new Contention(0, false, 7)))
+                .hasSizeLessThan(chunks(Contention.NONE).size());
     }
 }
