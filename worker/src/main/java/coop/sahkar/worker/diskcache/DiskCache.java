@@ -238,6 +238,11 @@ public final class DiskCache {
         }
 
         @Override
+        public int pageBytes() {
+            return PAGE_BYTES;
+        }
+
+        @Override
         public boolean append(MemorySegment part) {
             int[] numbers = new int[Math.toIntExact(Math.ceilDiv(part.byteSize(), PAGE_BYTES))];
             for (int i = 0; i < numbers.length; i++) {

@@ -11,6 +11,9 @@ public interface KvDisk {
 
     /** A list of byte strings. The disk may delete it at any time. */
     interface KvFile extends AutoCloseable {
+        /** A part takes a multiple of this much space. */
+        int pageBytes();
+
         /** Adds a part; false on failure. */
         boolean append(MemorySegment part);
 

@@ -78,7 +78,7 @@ public final class Architecture {
 
         /**
          * A hybrid whose sequences can be serialized in parts. Others may have a sliding window or
-         * an indexer's cache too, and are one part.
+         * an indexer's cache too, and are one part, of which only the changed pages are written.
          */
         SAVED_IN_PARTS,
 

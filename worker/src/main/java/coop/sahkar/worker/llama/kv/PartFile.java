@@ -1,15 +1,19 @@
 package coop.sahkar.worker.llama.kv;
 
+import coop.sahkar.worker.llama.kv.PagedState.Page;
 import coop.sahkar.worker.stage.DiskCopy;
 import coop.sahkar.worker.stage.ImageSpans;
 import coop.sahkar.worker.stage.KvDisk;
 import coop.sahkar.worker.stage.KvDisk.KvFile;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -18,13 +22,23 @@ import org.jspecify.annotations.Nullable;
  * turn.
  */
 public final class PartFile implements DiskCopy {
-    /** A part, and its number in the file. */
-    record Entry(PartRange range, int number, long bytes) {}
+    /** A part in the file. */
+    sealed interface Stored permits Entry, PagedState {
+        long bytes();
+    }
+
+    /** Consecutive positions, and their number in the file. */
+    record Entry(PartRange range, int number, long bytes) implements Stored {}
 
     /** The parts that a later offload can keep, by their first position. */
     private final NavigableMap<Integer, Entry> reusable = new TreeMap<>();
 
-    private final List<Entry> wholeStates = new ArrayList<>();
+    /** The whole states of the last offload that reached the file, in their order. */
+    private final List<PagedState> wholeStates = new ArrayList<>();
+
+    /** How many of them this offload has replaced. */
+    private int replaced;
+
     private @Nullable KvFile file;
     private int appended;
 
@@ -61,8 +75,7 @@ public final class PartFile implements DiskCopy {
                 reusable.put(old.first(), new Entry(cut, entry.number(), entry.bytes()));
             }
         }
-        wholeStates.forEach(entry -> Objects.requireNonNull(file).free(entry.number()));
-        wholeStates.clear();
+        replaced = 0;
     }
 
     /**
@@ -92,7 +105,10 @@ public final class PartFile implements DiskCopy {
      */
     public boolean open(KvDisk disk, long totalBytes) {
         if (file != null && !isLost()) {
-            long keptBytes = reusable.values().stream().mapToLong(Entry::bytes).sum();
+            long keptBytes =
+                    Stream.concat(reusable.values().stream(), wholeStates.stream())
+                            .mapToLong(Stored::bytes)
+                            .sum();
             return file.extend(Math.max(0, totalBytes - keptBytes));
         }
         close();
@@ -101,21 +117,62 @@ public final class PartFile implements DiskCopy {
     }
 
     /** Adds a part to the open file; null on failure. */
-    @Nullable Entry append(PartRange range, MemorySegment state) {
-        if (!Objects.requireNonNull(file).append(state)) {
+    @Nullable Stored append(PartRange range, MemorySegment state) {
+        KvFile open = Objects.requireNonNull(file);
+        if (range.isWhole()) {
+            return replaceWholeState(open, state);
+        }
+        if (!open.append(state)) {
             return null;
         }
         Entry entry = new Entry(range, appended++, state.byteSize());
-        if (range.isWhole()) {
-            wholeStates.add(entry);
-        } else {
-            reusable.put(range.first(), entry);
-        }
+        reusable.put(range.first(), entry);
         return entry;
     }
 
-    boolean read(Entry entry, MemorySegment target) {
-        return file != null && file.read(entry.number(), target);
+    /** Writes the pages that the state's earlier version lacks. A failure deletes the file. */
+    private @Nullable PagedState replaceWholeState(KvFile open, MemorySegment state) {
+        if (replaced == wholeStates.size()) {
+            wholeStates.add(PagedState.EMPTY);
+        }
+        PagedState earlier = wholeStates.get(replaced);
+        List<Page> pages = earlier.divide(state, open.pageBytes());
+        Set<Page> kept = new HashSet<>(pages);
+        earlier.pages().stream()
+                .filter(page -> !kept.contains(page))
+                .forEach(page -> open.free(page.number()));
+        boolean written =
+                open.extend(
+                        pages.stream()
+                                .filter(page -> page.number() == PagedState.UNWRITTEN)
+                                .mapToLong(Page::bytes)
+                                .sum());
+        long offset = 0;
+        for (int i = 0; written && i < pages.size(); i++) {
+            Page page = pages.get(i);
+            if (page.number() == PagedState.UNWRITTEN) {
+                written = open.append(state.asSlice(offset, page.bytes()));
+                pages.set(i, page.writtenAs(appended++));
+            }
+            offset += page.bytes();
+        }
+        if (!written) {
+            open.close();
+            return null;
+        }
+        wholeStates.set(replaced, new PagedState(pages));
+        return wholeStates.get(replaced++);
+    }
+
+    boolean read(Stored part, MemorySegment target) {
+        KvFile open = file;
+        if (open == null) {
+            return false;
+        }
+        return switch (part) {
+            case Entry entry -> open.read(entry.number(), target);
+            case PagedState state -> state.read(open, target);
+        };
     }
 
     void setPinned(boolean pinned) {
@@ -143,6 +200,7 @@ public final class PartFile implements DiskCopy {
         }
         reusable.clear();
         wholeStates.clear();
+        replaced = 0;
         appended = 0;
     }
 }

@@ -18,7 +18,7 @@ public final class StateParts implements AutoCloseable {
 
     private final List<PartRange> ranges = new ArrayList<>();
     private final List<MemorySegment> buffers = new ArrayList<>();
-    private final List<PartFile.Entry> entries = new ArrayList<>();
+    private final List<PartFile.Stored> entries = new ArrayList<>();
     private @Nullable Arena memory;
     private PartFile file;
     private boolean onDisk;
@@ -44,9 +44,8 @@ public final class StateParts implements AutoCloseable {
     }
 
     /** Adds a part that {@code writer} fills; false if that or the disk fails. */
-    @SuppressWarnings("MustBeClosedChecker")
-    public // close() closes the arena
-    boolean add(PartRange range, long bytes, Predicate<MemorySegment> writer) {
+    @SuppressWarnings("MustBeClosedChecker") // close() closes the arena
+    public boolean add(PartRange range, long bytes, Predicate<MemorySegment> writer) {
         ranges.add(range);
         if (onDisk) {
             try (Arena scratch = Arena.ofConfined()) {
@@ -63,7 +62,7 @@ public final class StateParts implements AutoCloseable {
 
     private boolean write(PartRange range, MemorySegment state) {
         PartFile.Entry kept = file.find(range);
-        PartFile.Entry entry = kept == null ? file.append(range, state) : kept;
+        PartFile.Stored entry = kept == null ? file.append(range, state) : kept;
         return entry != null && entries.add(entry);
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.worker.engine.session.ShardCache;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.TestModels;
+import coop.sahkar.worker.llama.binding.StageOptions;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.DiskCopy;
 import coop.sahkar.worker.stage.KvDisk;
@@ -28,6 +29,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Chats take turns in one stage, and go to disk after every turn. */
@@ -39,7 +41,7 @@ class IncrementalOffloadTest {
 
     private final Random random = new Random(1);
     private final DiskCache cache = new FakeDisk(0, 1).cache(1L << 30);
-    private final KvDisk disk = new ShardCache(cache);
+    private KvDisk disk = new ShardCache(cache);
 
     /** A hybrid cannot be truncated here, and writes its recurrent state in every turn. */
     @ParameterizedTest
@@ -77,6 +79,47 @@ class IncrementalOffloadTest {
                     .isBetween(TURNS * ROWS * rowBytes / 2, 2 * TURNS * ROWS * rowBytes);
             Stream.of(saved).forEach(OffloadedKv::close);
             assertThat(cache.stats().usedBytes()).isZero();
+        }
+    }
+
+    /**
+     * llama.cpp serializes these only as a whole. With an F32 cache it transposes the values, which
+     * DeepSeek V4 does not have; with F16, that model's restored window rounds differently.
+     */
+    @ParameterizedTest
+    @CsvSource({
+        "qwen4exp, F16",
+        "glm5-next, F16",
+        "minimax-m3, F16",
+        "lfm2, F16",
+        "deepseek4, F32",
+        "deepseek41, F32"
+    })
+    void aWholeStateWritesOnlyItsChangedPages(
+            Architecture architecture, StageOptions.KvType cache, @TempDir Path folder)
+            throws Exception {
+        assumeTrue(TestModels.preferred().isAtLeast(architecture.oldestRelease()));
+        SmallPageDisk pages = new SmallPageDisk();
+        disk = pages;
+        StageOptions options = new StageOptions(1, CELLS / 2, CHATS, ROWS, cache);
+        Path file = folder.resolve("model.gguf");
+        RandomModel.small(architecture, TensorType.F32, 1).write(file, ProgressListener.NONE);
+        try (LlamaModel model = LlamaModel.load(TestModels.preferred(), file, 0);
+                LlamaStage stage = model.openUnsplit(options);
+                LlamaStage resident = model.openUnsplit(options)) {
+            OffloadedKv[] saved = new OffloadedKv[CHATS];
+            long beforeLastTurns = 0;
+            for (int turn = 0; turn < TURNS; turn++) {
+                beforeLastTurns = turn == TURNS - CHATS ? pages.writtenBytes : beforeLastTurns;
+                saved[turn % CHATS] = turn(stage, resident, turn % CHATS, saved[turn % CHATS]);
+                assertThat(saved[turn % CHATS].moveTo(disk)).isTrue();
+            }
+            long stateBytes =
+                    stage.recurrent() ? CHATS * sizeOf(resident.checkpoint(0, Long.MAX_VALUE)) : 0;
+            assertThat(pages.writtenBytes - beforeLastTurns - stateBytes)
+                    .isLessThan((pages.usedBytes - stateBytes) / 4);
+            Stream.of(saved).forEach(OffloadedKv::close);
+            assertThat(pages.usedBytes).isZero();
         }
     }
 
