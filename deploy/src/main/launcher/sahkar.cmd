@@ -12,7 +12,7 @@ if errorlevel 1 goto without_java
 
 rem A command that starts others reads these three variables (SahkarHome).
 set "JVM_OPTIONS_OTHER=-Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32"
-set "JVM_OPTIONS_WORKER=-Xms32m -Xmx2g -Dsahkar.heap.soft=96 -XX:MetaspaceSize=96m -XX:SweeperThreshold=80 -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier4InvocationThreshold=50000 -XX:Tier4MinInvocationThreshold=6000 -XX:Tier4CompileThreshold=150000 -XX:Tier4BackEdgeThreshold=400000"
+set "JVM_OPTIONS_WORKER=-Xms32m -Xmx2g -Dsahkar.heap.soft=96 -XX:MetaspaceSize=96m -XX:SweeperThreshold=80 -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k -XX:+UnlockDiagnosticVMOptions -XX:-C1ProfileCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:Tier3InvocationThreshold=30 -XX:Tier3MinInvocationThreshold=15 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier4InvocationThreshold=50000 -XX:Tier4MinInvocationThreshold=6000 -XX:Tier4CompileThreshold=150000 -XX:Tier4BackEdgeThreshold=400000"
 rem Direct links share one port between several sockets.
 set "JVM_OPTIONS_WORKER=%JVM_OPTIONS_WORKER% -Dsun.net.useExclusiveBind=false"
 set "JVM_OPTIONS_OWN=%JVM_OPTIONS_OTHER%"

@@ -28,7 +28,6 @@ import java.time.LocalDateTime;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.IntStream;
 
 /**
  * A validated and tokenized request, ready for the head's engine.
@@ -214,13 +213,7 @@ public record PreparedRequest(
     private static SamplingMessage withEndTokens(Vocabulary vocabulary, SamplingMessage requested) {
         return requested.getMinTokens() == 0
                 ? requested
-                : requested.toBuilder()
-                        .addAllStopTokens(
-                                IntStream.range(0, vocabulary.size())
-                                        .filter(vocabulary::isEndOfGeneration)
-                                        .boxed()
-                                        .toList())
-                        .build();
+                : requested.toBuilder().addAllStopTokens(vocabulary.endTokens()).build();
     }
 
     /** Tokenizes a request's prompt. */

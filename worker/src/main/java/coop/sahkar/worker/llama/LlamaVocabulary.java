@@ -4,6 +4,7 @@ import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.google.common.base.Suppliers;
 import coop.sahkar.worker.llama.binding.ModelBindings;
 import coop.sahkar.worker.llama.binding.Symbols;
 import coop.sahkar.worker.stage.Markers;
@@ -17,6 +18,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicReferenceArray;
+import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +48,9 @@ public final class LlamaVocabulary implements Vocabulary {
     /** Read on first use, because only heads need them. Guarded by this. */
     private @Nullable Markers markers;
 
+    private final Supplier<List<Integer>> endTokens =
+            Suppliers.memoize(Vocabulary.super::endTokens);
+
     LlamaVocabulary(ModelBindings calls, MemorySegment handle) {
         this.calls = calls;
         this.handle = handle;
@@ -60,6 +65,11 @@ public final class LlamaVocabulary implements Vocabulary {
     /** llama.cpp's handle; valid while the model is open. */
     public MemorySegment handle() {
         return handle;
+    }
+
+    @Override
+    public List<Integer> endTokens() {
+        return endTokens.get();
     }
 
     @Override

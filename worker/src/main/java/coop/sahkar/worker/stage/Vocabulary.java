@@ -1,5 +1,8 @@
 package coop.sahkar.worker.stage;
 
+import java.util.List;
+import java.util.stream.IntStream;
+
 /** The model's tokenizer, as used by the head. Thread-safe. */
 public interface Vocabulary {
     int size();
@@ -27,4 +30,9 @@ public interface Vocabulary {
     }
 
     boolean isEndOfGeneration(int token);
+
+    /** Lists the tokens that end a generation. */
+    default List<Integer> endTokens() {
+        return IntStream.range(0, size()).filter(this::isEndOfGeneration).boxed().toList();
+    }
 }
