@@ -25,8 +25,10 @@ public record StageEstimator(ModelFootprint footprint, Experts experts) {
     /** On a CPU, attention is bound by arithmetic, and takes this many reads of the cache. */
     private static final double CPU_ATTENTION_FACTOR = 2;
 
-    /** llama.cpp's tiled CPU attention needs F16: an 8-bit cache makes it this much slower. */
-    private static final double CPU_Q8_FACTOR = 4;
+    /**
+     * An 8-bit cache slows a token's attention on a CPU by this factor, and a prompt's not at all.
+     */
+    private static final double CPU_Q8_FACTOR = 1.5;
 
     /** A prompt row costs this many times less than a token; CPU attention gains nothing. */
     private static final double CPU_PREFILL_SPEEDUP = 4;
@@ -71,7 +73,7 @@ public record StageEstimator(ModelFootprint footprint, Experts experts) {
                 layers,
                 onGpu / GPU_PREFILL_SPEEDUP + onCpu / CPU_PREFILL_SPEEDUP,
                 kvBytes(span, turn.promptDepth())
-                        * (gpuByte / GPU_PREFILL_SPEEDUP + reads * cpuByte),
+                        * (gpuByte / GPU_PREFILL_SPEEDUP + CPU_ATTENTION_FACTOR * cpuByte),
                 worker.gpuBytes() > 0 ? GPU_BATCH_ROWS : footprint.batchRows());
     }
 

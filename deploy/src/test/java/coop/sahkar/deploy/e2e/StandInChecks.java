@@ -29,6 +29,8 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
+import coop.sahkar.worker.agent.config.ExpertLayout;
+import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.encoder.Encoder;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
@@ -233,6 +235,22 @@ final class StandInChecks {
             softly.assertThat(worker.messages.getLast()).contains("a GPU cache of");
             assertWithinPlan(worker, shard, loaded);
             softly.assertThat(gpu.get(Field.PEAK)).isGreaterThan(1_900 * MIB);
+        }
+    }
+
+    void theCacheLayoutGivesTheCacheTheCard() throws Exception {
+        Shard shard = shard(GPT_OSS_20B, MIDDLE);
+        for (ExpertLayout layout : ExpertLayout.values()) {
+            StandInWorker worker =
+                    new StandInWorker(
+                            gpu, library, PLENTY, 3_500 * MIB, GpuOffload.AUTO.withExperts(layout));
+            try (Loaded loaded = worker.load(shard, 8192, KvType.F16)) {
+                System.out.println(layout + ": " + worker.messages.getLast());
+                assertWithinPlan(worker, shard, loaded);
+                softly.assertThat(worker.hostExpertLayers() == MIDDLE.length())
+                        .isEqualTo(layout == ExpertLayout.CACHE);
+                softly.assertThat(gpu.get(Field.PEAK)).isGreaterThan(2_800 * MIB);
+            }
         }
     }
 

@@ -59,7 +59,8 @@ class StandInGpuIT {
                 Backend.CUDA,
                 "aPromptUploadsExpertsNoMoreOftenThanInLlamaServer",
                 "expertsBeyondALimitAreNotPinned",
-                "aCacheForExpertsTakesTheMemoryThatIsLeft");
+                "aCacheForExpertsTakesTheMemoryThatIsLeft",
+                "theCacheLayoutGivesTheCacheTheCard");
     }
 
     @Test

@@ -28,11 +28,21 @@ final class StandInWorker implements WorkerListener {
 
     StandInWorker(StandInGpu gpu, LlamaLibrary library, long hostBytes, long vramBytes)
             throws StageException {
+        this(gpu, library, hostBytes, vramBytes, GpuOffload.AUTO);
+    }
+
+    StandInWorker(
+            StandInGpu gpu,
+            LlamaLibrary library,
+            long hostBytes,
+            long vramBytes,
+            GpuOffload offload)
+            throws StageException {
         this.gpu = gpu;
         Machine machine = new Machine(hostBytes, hostBytes, 1);
         WorkerOptions options =
                 WorkerOptions.builder(gpu.release(), List.of("127.0.0.1:1"), machine)
-                        .gpu(GpuOffload.AUTO)
+                        .gpu(offload)
                         .memoryBytes(hostBytes)
                         .vramBytes(vramBytes)
                         .build();

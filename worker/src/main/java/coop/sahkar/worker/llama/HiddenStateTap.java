@@ -1,16 +1,9 @@
 package coop.sahkar.worker.llama;
 
-import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
-import static java.lang.foreign.ValueLayout.JAVA_LONG;
-
 import coop.sahkar.model.architecture.GraphTaps;
 import coop.sahkar.worker.llama.binding.ContextBindings;
 import java.lang.foreign.Arena;
-import java.lang.foreign.FunctionDescriptor;
-import java.lang.foreign.Linker;
 import java.lang.foreign.MemorySegment;
-import java.lang.invoke.MethodHandles;
-import java.lang.invoke.MethodType;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The callback runs about thirty times per layer and batch, so it allocates nothing and makes no
  * native call until the name matches; addresses are plain longs.
  */
-final class HiddenStateTap {
+final class HiddenStateTap implements EvalCallback {
 
     /** In place of a last layer: the graph is computed to its end. */
     private static final int TAIL = -1;
@@ -87,28 +80,6 @@ final class HiddenStateTap {
         hidden = arena.allocate(bytes, 64);
     }
 
-    /** The function pointer for {@code cb_eval}; valid as long as the arena. */
-    MemorySegment callback(Arena arena) {
-        try {
-            return Linker.nativeLinker()
-                    .upcallStub(
-                            MethodHandles.lookup()
-                                    .findVirtual(
-                                            HiddenStateTap.class,
-                                            "onNode",
-                                            MethodType.methodType(
-                                                    boolean.class,
-                                                    long.class,
-                                                    boolean.class,
-                                                    long.class))
-                                    .bindTo(this),
-                            FunctionDescriptor.of(JAVA_BOOLEAN, JAVA_LONG, JAVA_BOOLEAN, JAVA_LONG),
-                            arena);
-        } catch (ReflectiveOperationException e) {
-            throw new LinkageError("the evaluation callback method was not found", e);
-        }
-    }
-
     /**
      * Prepares for a batch.
      *
@@ -141,12 +112,8 @@ final class HiddenStateTap {
         return hidden.asSlice(0, expectedBytes);
     }
 
-    /**
-     * Called by llama.cpp, first to ask whether a node is wanted and then, after computing a wanted
-     * node, to ask whether to continue. An escaping exception would abort the process.
-     */
-    @SuppressWarnings("unused")
-    private boolean onNode(long tensor, boolean isQuery, long userData) {
+    @Override
+    public boolean onNode(long tensor, boolean isQuery, long userData) {
         try {
             if (injector.matches(tensor + nameOffset)) {
                 if (!isQuery) {

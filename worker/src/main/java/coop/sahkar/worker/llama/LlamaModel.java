@@ -332,9 +332,11 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /** Returns the rows per batch that the memory planned for this shard on a CPU has room for. */
-    public int cpuRows(ModelFootprint footprint, int kvCells) {
-        // The other kinds have further buffers for each row.
+    public int cpuRows(ModelFootprint footprint, StageOptions options) {
+        // The other kinds have further buffers for each row; TiledAttention takes that room
+        // too.
         if (!library.isAtLeast(LlamaRelease.V0_9)
+                || options.kvType() == StageOptions.KvType.Q8_0
                 || isHybrid()
                 || isUntested()
                 || hasMtp()
@@ -342,7 +344,7 @@ public final class LlamaModel implements AutoCloseable {
             return footprint.batchRows();
         }
         int masks = slidingWindow() == SlidingWindow.NONE ? 1 : 2;
-        return footprint.promptRowsWithinPlan(kvCells, masks)
+        return footprint.promptRowsWithinPlan(options.kvCells(), masks)
                 / StageTimes.TILE_ROWS
                 * StageTimes.TILE_ROWS;
     }

@@ -72,6 +72,7 @@ public final class LlamaStage implements Stage {
     private final RowValidator rowValidator;
     private final HiddenStateInjector injector;
     private final HiddenStateTap tap;
+    private final @Nullable TiledAttention attention;
     private final SlidingWindow window;
     private final KvSerializer serializer;
     private final @Nullable Candidates candidates;
@@ -105,6 +106,7 @@ public final class LlamaStage implements Stage {
                         streamRows,
                         ForwardedKeys.of(model, options.maxRows(), arena));
         tap = newTap(tail, (long) options.maxRows() * model.rowWidth() * Float.BYTES, streamRows);
+        attention = TiledAttention.of(model, options, arena);
         StageOutput output =
                 tail
                         ? StageOutput.LOGITS
@@ -143,7 +145,7 @@ public final class LlamaStage implements Stage {
         candidates = tail ? new Candidates(vocabulary, arena) : null;
         images = new ImageSpans[options.maxSequences()];
         Arrays.fill(images, ImageSpans.NONE);
-        mtp = tail ? MtpDrafter.open(model, context, options, arena) : null;
+        mtp = tail ? MtpDrafter.open(model, context, options, attention, arena) : null;
     }
 
     private @Nullable StreamRows newStreamRows(int maxRows) {
@@ -212,7 +214,7 @@ public final class LlamaStage implements Stage {
                 Math.min(options.maxSequences(), sequences),
                 Math.min(options.maxRows(), rows),
                 options.kvType(),
-                options.expertCacheBytes());
+                options.expertCache());
     }
 
     private static int contextSequences(LlamaModel model, StageOptions options) {
@@ -258,7 +260,7 @@ public final class LlamaStage implements Stage {
                                     options,
                                     contextSequences(model, options),
                                     output == StageOutput.POOLED,
-                                    tap.callback(arena),
+                                    (attention == null ? tap : attention.and(tap)).pointer(arena),
                                     model.usesGpu(),
                                     separateCaches,
                                     windowCells(model, options) != SlidingWindow.UNBOUNDED,
@@ -282,6 +284,11 @@ public final class LlamaStage implements Stage {
     /** The size of a sequence's KV cache and recurrent states, as llama.cpp serializes them. */
     long serializedBytes(int sequence) {
         return library.contexts().stateBytes(context, sequence);
+    }
+
+    /** How often {@link TiledAttention} has computed a layer's attention. */
+    long tiledNodes() {
+        return attention == null ? 0 : attention.computedNodes();
     }
 
     /** Lets a tap read the output of every layer in later batches. */
@@ -355,6 +362,11 @@ public final class LlamaStage implements Stage {
             }
             code = decode(nativeBatch, hiddenBytes);
         }
+        Throwable incomplete = attention == null ? null : attention.takeFailure();
+        if (incomplete != null) {
+            rollBackBatch(rows);
+            throw new StageException("the attention of a batch failed: " + incomplete, incomplete);
+        }
         if (code != 0 || (hiddenBytes > 0 && !tap.captured()) || !injector.wasInjected()) {
             rollBackBatch(rows);
             throw failure(code, rows.count());
@@ -424,6 +436,9 @@ public final class LlamaStage implements Stage {
 
     private int decode(MemorySegment nativeBatch, long hiddenBytes) {
         tap.arm(hiddenBytes);
+        if (attention != null) {
+            var _ = attention.takeFailure(); // of an MTP block, where it spoils only drafts
+        }
         return model.decode(context, nativeBatch, met -> contention = met);
     }
 
@@ -855,6 +870,9 @@ public final class LlamaStage implements Stage {
         }
         if (mtp != null) {
             mtp.close();
+        }
+        if (attention != null) {
+            attention.close();
         }
         library.contexts().free(context);
         arena.close();

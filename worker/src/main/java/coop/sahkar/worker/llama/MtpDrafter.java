@@ -126,7 +126,11 @@ final class MtpDrafter implements AutoCloseable {
      * @return null if the model was loaded without a block, or the context cannot be opened
      */
     static @Nullable MtpDrafter open(
-            LlamaModel model, MemorySegment trunk, StageOptions stage, Arena arena) {
+            LlamaModel model,
+            MemorySegment trunk,
+            StageOptions stage,
+            @Nullable TiledAttention attention,
+            Arena arena) {
         MtpBindings bindings = model.library().mtp();
         if (bindings == null || !model.hasMtp()) {
             return null;
@@ -138,9 +142,14 @@ final class MtpDrafter implements AutoCloseable {
                         stage.maxSequences() + 1,
                         stage.maxRows(),
                         stage.kvType());
+        // The block is the last layer, so it is on the GPU if any is.
+        MemorySegment callback =
+                attention == null || model.usesGpu()
+                        ? MemorySegment.NULL
+                        : attention.pointer(arena);
         try {
             MemorySegment context =
-                    model.openContext(ContextConfig.ofMtp(options, model.usesGpu()));
+                    model.openContext(ContextConfig.ofMtp(options, callback, model.usesGpu()));
             return new MtpDrafter(model, bindings, trunk, context, options, arena);
         } catch (StageException e) {
             LOG.warn("Multi-token prediction is off: {}", e.getMessage());

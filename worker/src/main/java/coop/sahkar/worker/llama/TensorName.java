@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama;
 
+import static coop.sahkar.worker.llama.binding.GgmlTensor.MEMORY;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 import static java.lang.foreign.ValueLayout.JAVA_LONG_UNALIGNED;
 import static java.nio.charset.StandardCharsets.US_ASCII;
@@ -12,9 +13,6 @@ import java.lang.foreign.MemorySegment;
  * 24 bytes count.
  */
 final class TensorName {
-    /** The whole address space, for reading a tensor's name at an address from llama.cpp. */
-    private static final MemorySegment MEMORY = MemorySegment.NULL.reinterpret(Long.MAX_VALUE);
-
     private static final int WORD_BYTES = Long.BYTES;
     private static final int WORDS = 3;
 

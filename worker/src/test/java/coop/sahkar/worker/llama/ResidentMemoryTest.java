@@ -208,7 +208,8 @@ class ResidentMemoryTest {
         return largest;
     }
 
-    private static int cpuRows(Path shard, ModelFootprint footprint) throws StageException {
+    private static int cpuRows(Path shard, ModelFootprint footprint, KvMode mode)
+            throws StageException {
         try (LlamaModel model =
                 LlamaModel.load(
                         TestModels.preferred(),
@@ -217,7 +218,16 @@ class ResidentMemoryTest {
                         true,
                         WeightLoading.NONE,
                         () -> false)) {
-            return model.cpuRows(footprint, KV_CELLS);
+            return model.cpuRows(
+                    footprint,
+                    new StageOptions(
+                            1,
+                            KV_CELLS,
+                            1,
+                            1,
+                            mode == KvMode.Q8
+                                    ? StageOptions.KvType.Q8_0
+                                    : StageOptions.KvType.F16));
         }
     }
 
@@ -233,7 +243,7 @@ class ResidentMemoryTest {
                         model.blockCount(),
                         model.maxSequences(KV_CELLS),
                         mode,
-                        cpuRows(shard, model));
+                        cpuRows(shard, model, mode));
         Matcher result = RESULT.matcher(output);
         assertThat(result.find()).as(output).isTrue();
         return Long.parseLong(result.group(1));

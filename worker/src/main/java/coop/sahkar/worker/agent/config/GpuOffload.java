@@ -8,8 +8,10 @@ import java.util.List;
  * @param maxLayers the maximum number of layers
  * @param explicit whether the donor set the number, in which case it is not fitted to GPU memory
  * @param cards the device names, or parts of the product names, of the cards to use; empty for all
+ * @param experts applies unless the number of layers is explicit
  */
-public record GpuOffload(int maxLayers, boolean explicit, List<String> cards) {
+public record GpuOffload(
+        int maxLayers, boolean explicit, List<String> cards, ExpertLayout experts) {
     /** CPU only. */
     public static final GpuOffload OFF = new GpuOffload(0, true);
 
@@ -25,12 +27,17 @@ public record GpuOffload(int maxLayers, boolean explicit, List<String> cards) {
 
     /** Uses all cards. */
     public GpuOffload(int maxLayers, boolean explicit) {
-        this(maxLayers, explicit, List.of());
+        this(maxLayers, explicit, List.of(), ExpertLayout.LAYERS);
     }
 
     /** Returns a copy that uses only these cards. */
     public GpuOffload onCards(List<String> names) {
-        return new GpuOffload(maxLayers, explicit, List.copyOf(names));
+        return new GpuOffload(maxLayers, explicit, List.copyOf(names), experts);
+    }
+
+    /** Returns a copy with another layout of experts. */
+    public GpuOffload withExperts(ExpertLayout layout) {
+        return new GpuOffload(maxLayers, explicit, cards, layout);
     }
 
     /**

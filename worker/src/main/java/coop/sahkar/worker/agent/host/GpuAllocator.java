@@ -11,12 +11,14 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.worker.agent.config.ExpertLayout;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.MemoryUse;
 import coop.sahkar.worker.agent.config.WorkerListener;
 import coop.sahkar.worker.agent.config.WorkerOptions;
 import coop.sahkar.worker.agent.host.GpuPlan.Budget;
 import coop.sahkar.worker.llama.StageOutput;
+import coop.sahkar.worker.llama.binding.ExpertCache;
 import coop.sahkar.worker.llama.binding.Gpu;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
 import coop.sahkar.worker.llama.binding.StageOptions;
@@ -163,12 +165,17 @@ public final class GpuAllocator {
                         .pinningAtMost(maxPinnedBytes() - reservedHostBytes, shard.expertBytes());
         reservedHostBytes += plan.hostBytes();
         reservedGpuBytes += plan.gpuBytes();
+        // A large cache misses little, and pinned experts are uploaded at the link's full speed.
+        boolean uploadsMisses =
+                gpuUse.experts() == ExpertLayout.CACHE && weights.pageableExpertLayers() == 0;
         return new GpuPlan(
                 weights,
                 plan.rows(),
                 plan.bufferBytes(),
                 plan.hostBytes(),
-                plan.expertCacheBytes());
+                uploadsMisses
+                        ? new ExpertCache(plan.expertCache().bytes(), 0)
+                        : plan.expertCache());
     }
 
     /** Windows pins less than half of the RAM, also for WSL, and CUDA needs some of that itself. */
@@ -244,9 +251,16 @@ public final class GpuAllocator {
                 return shard.onCpu();
             }
         }
-        int expertLayers = plan.weights().hostExpertLayers();
-        if (expertLayers > 0 && library.hasExpertCache() && !hasUnifiedMemory(used)) {
-            plan = shard.withExpertCache(plan, budgets, usedExpertShare(request.file()));
+        if (plan.weights().hostExpertLayers() > 0
+                && library.hasExpertCache()
+                && !hasUnifiedMemory(used)) {
+            double usedShare = usedExpertShare(request.file());
+            plan = shard.withExpertCache(plan, budgets, usedShare);
+            if (gpuUse.experts() == ExpertLayout.CACHE) {
+                plan =
+                        shard.withLargestExpertCache(
+                                plan, budgets, hostBytes - reservedHostBytes, meter, usedShare);
+            }
         }
         notices.accept(
                 "%s: %s available, offloading %d layers of span %s%s%s; %d MiB planned"
@@ -256,20 +270,28 @@ public final class GpuAllocator {
                                 Math.max(0, plan.weights().gpuLayers() - 1),
                                 span,
                                 describeShares(plan.weights().shares()),
-                                expertLayers == 0
-                                        ? ""
-                                        : "; the experts of %d stay in RAM, with batches of %d rows%s"
-                                                .formatted(
-                                                        expertLayers,
-                                                        plan.rows(),
-                                                        plan.expertCacheBytes() == 0
-                                                                ? ""
-                                                                : " and a GPU cache of "
-                                                                        + ByteSizes.format(
-                                                                                plan
-                                                                                        .expertCacheBytes())),
+                                describeExperts(plan),
                                 Math.ceilDiv(plan.gpuBytes(), 1 << 20)));
         return plan;
+    }
+
+    /** Empty if no experts are in RAM. */
+    private String describeExperts(GpuPlan plan) {
+        int layers = plan.weights().hostExpertLayers();
+        long bytes = plan.expertCache().bytes();
+        String noCache =
+                gpuUse.experts() == ExpertLayout.CACHE
+                        ? " and no GPU cache, which needs llama.cpp v1.0 ('sahkar llama'), one dedicated card, no projector, and room for a token's experts"
+                        : "";
+        return layers == 0
+                ? ""
+                : "; the experts of %d stay in RAM, with batches of %d rows%s"
+                        .formatted(
+                                layers,
+                                plan.rows(),
+                                bytes == 0
+                                        ? noCache
+                                        : " and a GPU cache of " + ByteSizes.format(bytes));
     }
 
     private static double usedExpertShare(Path shard) throws StageException {

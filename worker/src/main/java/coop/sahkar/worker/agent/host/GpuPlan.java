@@ -8,6 +8,7 @@ import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.WindowProfile;
+import coop.sahkar.worker.llama.binding.ExpertCache;
 import coop.sahkar.worker.llama.binding.Gpu;
 import coop.sahkar.worker.llama.binding.WeightPlacement;
 import coop.sahkar.worker.llama.binding.WeightPlacement.Share;
@@ -32,20 +33,25 @@ import java.util.stream.IntStream;
  * @param weights the weights that go to the GPU
  * @param rows the most rows per batch
  * @param bufferBytes for each share of the weights, the part of its bytes that is compute buffers
- * @param expertCacheBytes GPU memory, beyond the shares, for the most used of the experts in RAM
+ * @param expertCache takes GPU memory beyond the shares
  */
 record GpuPlan(
         WeightPlacement weights,
         int rows,
         List<Long> bufferBytes,
         long hostBytes,
-        long expertCacheBytes) {
+        ExpertCache expertCache) {
     private static final int MAX_MEASUREMENTS = 4;
 
     /** Added to measured buffers, for alignment and for the weights outside the layers. */
     private static final long MEASUREMENT_MARGIN_BYTES = 8L << 20;
 
     private static final double OVERFILL_STEP = 1.1;
+
+    /**
+     * Where uploading an expert takes longer than computing it, few misses replace a cached one.
+     */
+    static final float CACHE_MISSES_ON_CPU = 0.95f;
 
     /** Wider batches may move the experts of one more layer to RAM for this many that are there. */
     private static final int HOST_LAYERS_PER_DISPLACED = 2;
@@ -64,7 +70,7 @@ record GpuPlan(
     }
 
     long gpuBytes() {
-        return weights.shares().stream().mapToLong(Share::bytes).sum() + expertCacheBytes;
+        return weights.shares().stream().mapToLong(Share::bytes).sum() + expertCache.bytes();
     }
 
     private long bytesOn(Gpu card) {
@@ -98,7 +104,7 @@ record GpuPlan(
                 rows,
                 buffers,
                 hostBytes,
-                0);
+                ExpertCache.NONE);
     }
 
     /**
@@ -143,7 +149,7 @@ record GpuPlan(
                     model.batchRows(),
                     List.of(),
                     model.memoryBytes(span, kvCells, mode),
-                    0);
+                    ExpertCache.NONE);
         }
 
         /**
@@ -208,7 +214,32 @@ record GpuPlan(
             // llama.cpp reserves up to two layers' worth of further slots.
             return left < usedShare * expertBytes.max() * (inRam + 2)
                     ? plan
-                    : new GpuPlan(plan.weights, plan.rows, plan.bufferBytes, plan.hostBytes, left);
+                    : new GpuPlan(
+                            plan.weights,
+                            plan.rows,
+                            plan.bufferBytes,
+                            plan.hostBytes,
+                            new ExpertCache(left, CACHE_MISSES_ON_CPU));
+        }
+
+        /**
+         * Moves the experts of as many further layers to RAM as it has room for, and gives their
+         * place to the cache. Returns the same plan if there would be no cache.
+         */
+        GpuPlan withLargestExpertCache(
+                GpuPlan plan, List<Budget> cards, long hostBudget, Meter meter, double usedShare) {
+            int layers = plan.weights.gpuLayers() - 1;
+            for (int inRam = fileLayers(); inRam > plan.weights.hostExpertLayers(); inRam--) {
+                Optional<GpuPlan> moved =
+                        plan(cards, layers, inRam, plan.rows)
+                                .filter(each -> each.hostBytes <= hostBudget)
+                                .map(each ->
+                                        withExpertCache(each.measuredBy(meter), cards, usedShare));
+                if (moved.isPresent()) {
+                    return moved.filter(each -> each.expertCache.bytes() > 0).orElse(plan);
+                }
+            }
+            return plan;
         }
 
         /**
@@ -391,7 +422,7 @@ record GpuPlan(
             buffers.add(computeBytes);
             WeightPlacement weights =
                     new WeightPlacement(layers + 1, hostExpertLayers, outputOnGpu, shares);
-            return Optional.of(new GpuPlan(weights, maxRows, buffers, hostBytes, 0));
+            return Optional.of(new GpuPlan(weights, maxRows, buffers, hostBytes, ExpertCache.NONE));
         }
 
         /** The size of the matrix that llama.cpp takes for the output. */

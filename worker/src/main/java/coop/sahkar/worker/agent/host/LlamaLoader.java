@@ -127,16 +127,12 @@ public final class LlamaLoader implements StageLoader {
                 (model, plan) -> {
                     // A draft model keeps its smaller batches.
                     boolean widen = options.maxRows() == footprint.batchRows();
-                    int rows =
-                            plan.usesGpu()
-                                    ? plan.rows()
-                                    : model.cpuRows(footprint, options.kvCells());
+                    int rows = plan.usesGpu() ? plan.rows() : model.cpuRows(footprint, options);
                     return model.openStage(
                             span,
                             footprint.blockCount(),
                             widen
-                                    ? options.withMaxRows(rows)
-                                            .withExpertCache(plan.expertCacheBytes())
+                                    ? options.withMaxRows(rows).withExpertCache(plan.expertCache())
                                     : options);
                 };
         GpuPlan.Meter meter =

@@ -55,9 +55,6 @@ final class AbiVersioned extends LlamaAbi {
 
     private static final int MAX_SEQUENCES = 256;
 
-    /** Uploading an expert takes longer than computing it, so few misses replace a cached one. */
-    private static final float CACHE_MISSES_ON_CPU = 0.95f;
-
     private final MethodHandle isRecurrent;
     private final MethodHandle isHybrid;
     private final MethodHandle isDiffusion;
@@ -192,9 +189,10 @@ final class AbiVersioned extends LlamaAbi {
                 .set("op_offload", config.gpu())
                 .set("swa_full", !config.separateCaches() && !config.windowsOnly())
                 .set("kv_unified", !config.separateCaches());
-        if (config.options().expertCacheBytes() > 0) {
-            params.setLong("moe_cache_size", config.options().expertCacheBytes())
-                    .setFloat("moe_cache_cpu_share", CACHE_MISSES_ON_CPU);
+        ExpertCache cache = config.options().expertCache();
+        if (cache.bytes() > 0) {
+            params.setLong("moe_cache_size", cache.bytes())
+                    .setFloat("moe_cache_cpu_share", cache.cpuShare());
         }
         if (config.mtp()) {
             params.set("ctx_type", CONTEXT_MTP);
@@ -210,7 +208,8 @@ final class AbiVersioned extends LlamaAbi {
      */
     @Override
     public boolean flashAttention(StageOptions options) {
-        return options.kvType() != StageOptions.KvType.F32;
+        return options.kvType() == StageOptions.KvType.F16
+                || options.kvType() == StageOptions.KvType.Q8_0;
     }
 
     @Override

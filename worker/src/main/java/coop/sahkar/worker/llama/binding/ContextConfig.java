@@ -45,16 +45,9 @@ public record ContextConfig(
     }
 
     /** The parameters of the context of a multi-token prediction block. */
-    public static ContextConfig ofMtp(StageOptions options, boolean gpu) {
+    public static ContextConfig ofMtp(
+            StageOptions options, MemorySegment evalCallback, boolean gpu) {
         return new ContextConfig(
-                options,
-                options.maxSequences(),
-                false,
-                MemorySegment.NULL,
-                gpu,
-                false,
-                false,
-                1,
-                true);
+                options, options.maxSequences(), false, evalCallback, gpu, false, false, 1, true);
     }
 }

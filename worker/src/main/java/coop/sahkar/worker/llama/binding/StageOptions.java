@@ -9,7 +9,7 @@ package coop.sahkar.worker.llama.binding;
  * @param maxSequences maximum sequences in the KV cache
  * @param maxRows maximum rows per batch
  * @param kvType the element type of the KV cache
- * @param expertCacheBytes GPU memory for the most used of the experts in RAM; 0 for none
+ * @param expertCache needs {@link LlamaLibrary#hasExpertCache}, unless it is empty
  */
 public record StageOptions(
         int threads,
@@ -17,7 +17,7 @@ public record StageOptions(
         int maxSequences,
         int maxRows,
         KvType kvType,
-        long expertCacheBytes) {
+        ExpertCache expertCache) {
     private static final int MAX_THREADS = 512;
 
     /** The element type of keys and values. */
@@ -26,6 +26,8 @@ public record StageOptions(
         F32(0),
         /** Two bytes per value; llama.cpp's default. */
         F16(1),
+        /** The same without flash attention, which benchmarks compare it with. */
+        F16_NO_FLASH(1),
         /** 34 bytes per 32 values; needs flash attention. */
         Q8_0(8);
 
@@ -46,18 +48,18 @@ public record StageOptions(
 
     /** The options of a stage without a cache for experts. */
     public StageOptions(int threads, int kvCells, int maxSequences, int maxRows, KvType kvType) {
-        this(threads, kvCells, maxSequences, maxRows, kvType, 0);
+        this(threads, kvCells, maxSequences, maxRows, kvType, ExpertCache.NONE);
     }
 
     /** Returns a copy with batches of up to this many rows, but no more than the KV cache holds. */
     public StageOptions withMaxRows(int rows) {
         return new StageOptions(
-                threads, kvCells, maxSequences, Math.min(rows, kvCells), kvType, expertCacheBytes);
+                threads, kvCells, maxSequences, Math.min(rows, kvCells), kvType, expertCache);
     }
 
-    /** Returns a copy with a cache for experts, which needs {@link LlamaLibrary#hasExpertCache}. */
-    public StageOptions withExpertCache(long bytes) {
-        return new StageOptions(threads, kvCells, maxSequences, maxRows, kvType, bytes);
+    /** Returns a copy with a cache for experts. */
+    public StageOptions withExpertCache(ExpertCache cache) {
+        return new StageOptions(threads, kvCells, maxSequences, maxRows, kvType, cache);
     }
 
     private static void require(boolean condition, String name, int value) {

@@ -68,16 +68,17 @@ public final class ThreadPoolBindings {
         }
     }
 
+    MemorySegment cpuDevice() throws Throwable {
+        return (MemorySegment)
+                symbols.of("ggml_backend_dev_by_type", ADDRESS, JAVA_INT).invokeExact(DEVICE_CPU);
+    }
+
     /** The CPU backend is usually a plug-in, whose functions only its registry knows. */
-    private MethodHandle cpuFunction(String name, FunctionDescriptor type) throws Throwable {
-        MemorySegment device =
-                (MemorySegment)
-                        symbols.of("ggml_backend_dev_by_type", ADDRESS, JAVA_INT)
-                                .invokeExact(DEVICE_CPU);
+    MethodHandle cpuFunction(String name, FunctionDescriptor type) throws Throwable {
         MemorySegment registry =
                 (MemorySegment)
                         symbols.of("ggml_backend_dev_backend_reg", ADDRESS, ADDRESS)
-                                .invokeExact(device);
+                                .invokeExact(cpuDevice());
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment function =
                     (MemorySegment)

@@ -139,6 +139,40 @@ class GpuPlanTest {
     }
 
     @Test
+    void theLargestCacheTakesThePlaceOfAllExpertsThatRamHolds() {
+        GpuPlan.Shard shard = shard(WHOLE, 420 * MB);
+        List<GpuPlan.Budget> card = cards(7_000 * MB);
+        GpuPlan usual = shard.fit(card, AMPLE);
+
+        GpuPlan all = shard.withLargestExpertCache(usual, card, AMPLE, _ -> Map.of(), 1.0 / 8);
+        GpuPlan some =
+                shard.withLargestExpertCache(
+                        usual, card, usual.hostBytes() + 1_300 * MB, _ -> Map.of(), 1.0 / 8);
+
+        assertThat(withoutShares(all.weights()))
+                .isEqualTo(new WeightPlacement(LAYERS + 1, LAYERS, true));
+        assertThat(all.expertCache().bytes()).isGreaterThan(11 * 420 * MB - 20 * MB);
+        assertThat(some.weights().hostExpertLayers()).isEqualTo(13 + 3);
+        assertThat(List.of(all, some))
+                .allSatisfy(plan -> assertThat(plan.gpuBytes()).isBetween(6_990 * MB, 7_000 * MB));
+    }
+
+    @Test
+    void noExpertsMoveToRamForACacheThatCannotExist() {
+        GpuPlan.Shard shard = shard(WHOLE, 420 * MB);
+        for (List<GpuPlan.Budget> cards :
+                List.of(cards(7_000 * MB), cards(4_000 * MB, 4_000 * MB))) {
+            GpuPlan usual = shard.fit(cards, AMPLE);
+            long hostBytes = cards.size() == 1 ? usual.hostBytes() + 500 * MB : AMPLE;
+
+            assertThat(
+                            shard.withLargestExpertCache(
+                                    usual, cards, hostBytes, _ -> Map.of(), 1.0 / 8))
+                    .isEqualTo(usual);
+        }
+    }
+
+    @Test
     void aDenseModelOffloadsWholeLayers() {
         assertThat(withoutShares(shard(WHOLE, 0).fit(cards(7_000 * MB), AMPLE).weights()))
                 .isEqualTo(new WeightPlacement(13 + 1, 0, true));

@@ -45,6 +45,7 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.worker.agent.WorkerNode;
+import coop.sahkar.worker.agent.config.ExpertLayout;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.agent.config.Machine;
 import coop.sahkar.worker.agent.config.RelayMode;
@@ -159,6 +160,16 @@ public final class WorkerCommand extends Subcommand {
             description =
                     "Use the llama.cpp release in this folder (v0.5 to v1; for example a CUDA build) instead of the bundled or downloaded one.")
     private @Nullable Path llama;
+
+    @Option(
+            names = "--expert-layout",
+            paramLabel = "LAYOUT",
+            defaultValue = "layers",
+            description = {
+                "What the GPU holds of a mixture of experts that does not fit on it: layers (the experts of whole layers) or cache (the most used experts of all layers; needs llama.cpp v1.0, one card, and RAM for all experts).",
+                "'sahkar bench --expert-layouts' compares them. Default: ${DEFAULT-VALUE}."
+            })
+    private ExpertLayout expertLayout = ExpertLayout.LAYERS;
 
     @Option(
             names = "--gpu-layers",
@@ -586,7 +597,8 @@ public final class WorkerCommand extends Subcommand {
                                 .library(llama)
                                 .gpu(
                                         (gpuLayers == null ? controls.gpu() : gpuLayers)
-                                                .onCards(controls.gpuCards()))
+                                                .onCards(controls.gpuCards())
+                                                .withExperts(expertLayout))
                                 .dedicatedProcess()
                                 .home(SahkarHome.folderOrNull())
                                 .codecs(codecs)
