@@ -66,6 +66,12 @@ class ExperimentArgumentsTest {
     }
 
     @Test
+    void theDepthAndExpertBenchmarksNameWhatTheyLack() {
+        assertRefused("--depth takes a number from 1 to 131072.", "bench", "--depth", "0");
+        assertRefused("--expert-layouts requires --model.", "bench", "--expert-layouts");
+    }
+
+    @Test
     void rpcServerRequiresLlamaServer() {
         assertRefused(
                 "--rpc-server requires --llama-server.", "bench", "--rpc-server", "rpc-server");

@@ -86,6 +86,8 @@ import picocli.CommandLine.Option;
             "  sahkar bench --mmproj mmproj.gguf --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --cold-start --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --rounding --model other.gguf",
+            "  sahkar bench --depth 8000 --model other.gguf",
+            "  sahkar bench --expert-layouts --model moe.gguf --llama /opt/llama.cpp/bin",
             "  sahkar bench --gateway",
             "  sahkar bench --record",
             "",
@@ -230,6 +232,9 @@ final class BenchCommand extends Subcommand {
     @Mixin private ImageBenchOptions images = new ImageBenchOptions();
     @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
+    @Mixin private DepthBenchOptions depth = new DepthBenchOptions();
+    @Mixin private ExpertBenchOptions experts = new ExpertBenchOptions();
+
     @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
 
     @Mixin private SharedLoadBenchOptions sharedLoad = new SharedLoadBenchOptions();
@@ -257,6 +262,12 @@ final class BenchCommand extends Subcommand {
         }
         if (coldStart.enabled()) {
             return benchColdStart();
+        }
+        if (depth.enabled()) {
+            return benchDepth();
+        }
+        if (experts.enabled()) {
+            return benchExpertLayouts();
         }
         if (mechanisms) {
             return benchMechanisms();
@@ -307,6 +318,26 @@ final class BenchCommand extends Subcommand {
                                 workload,
                                 this::reportStep);
         return print(results, MachinesBenchOptions.table(results, distance.emulated()));
+    }
+
+    private int benchDepth() throws IOException {
+        Map<String, Map<Integer, Double>> speeds =
+                depth.measure(trainedModel(), llama, threads, rounds, this::reportStep);
+        return print(speeds, DepthBenchOptions.table(speeds));
+    }
+
+    private int benchExpertLayouts() throws IOException, InterruptedException {
+        Map<String, HttpServerBench.Result> figures =
+                ExpertBenchOptions.measure(
+                        file,
+                        new DemoPool.WorkerConfig(1, threads, 0, false, llama),
+                        new Scaling.Workload(
+                                orElse(promptTokens, PROMPT_TOKENS),
+                                orElse(tokens, TOKENS),
+                                sessions,
+                                rounds),
+                        this::reportStep);
+        return print(figures, ServerComparisonOptions.table(figures));
     }
 
     private int benchRounding() throws IOException, InterruptedException {

@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.lab.speed;
 
-import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.StageWarmup;
 import coop.sahkar.worker.llama.ComputeThreads;
 import coop.sahkar.worker.llama.LlamaModel;
@@ -15,6 +14,7 @@ import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.random.RandomGenerator;
 
 /**
  * The benchmark baseline: the same library running the whole model in this process, without
@@ -34,12 +34,14 @@ final class BaselineModel implements AutoCloseable {
 
     BaselineModel(LlamaLibrary library, Path file, int threads, int positions)
             throws StageException {
+        this(library, file, options(threads, positions));
+    }
+
+    BaselineModel(LlamaLibrary library, Path file, StageOptions options) throws StageException {
         model = LlamaModel.load(library, file, 0);
-        model.computeOn(new ComputeThreads(library, threads, false));
-        stage =
-                model.openStage(
-                        new Span(0, model.blocks()), model.blocks(), options(threads, positions));
-        rows = new BatchInput(arena, BATCH_ROWS, model.width());
+        model.computeOn(new ComputeThreads(library, options.threads(), false));
+        stage = model.openUnsplit(options);
+        rows = new BatchInput(arena, stage.shape().maxRows(), model.width());
     }
 
     static StageOptions options(int threads, int positions) {
@@ -96,6 +98,31 @@ final class BaselineModel implements AutoCloseable {
             }
             return (tokens - 1) * 1e9 / (System.nanoTime() - startNanos);
         }
+    }
+
+    /**
+     * Appends random tokens from a position on, in as few batches as hold them.
+     *
+     * @return tokens per second
+     */
+    double append(int first, int count, RandomGenerator random) throws StageException {
+        long startNanos = System.nanoTime();
+        for (int position = first; position < first + count; ) {
+            rows.clear();
+            while (rows.count() < rows.capacity() && position < first + count) {
+                int token = random.nextInt(model.vocabulary().size());
+                rows.add(token, position, 0, ++position == first + count);
+            }
+            stage.compute(rows);
+        }
+        return count * 1e9 / (System.nanoTime() - startNanos);
+    }
+
+    /**
+     * Removes the positions from {@code length} on if that is cheap, and returns how many remain.
+     */
+    int tryTruncate(int length, int held) {
+        return stage.needsCheckpoints() ? held : stage.truncate(0, length);
     }
 
     private int computePrompt(int[] prompt) throws StageException {

@@ -86,6 +86,7 @@ public final class DemoPool implements AutoCloseable {
     private String modelId = "";
     private boolean remoteCodecs;
     private long minWorkerBytes;
+    private final List<String> workerOptions = new ArrayList<>();
 
     /**
      * The configuration of a demo's workers.
@@ -301,6 +302,16 @@ public final class DemoPool implements AutoCloseable {
         remoteCodecs = true;
     }
 
+    /** Gives workers started later these options too. */
+    public void addWorkerOptions(String... options) {
+        workerOptions.addAll(List.of(options));
+    }
+
+    /** Returns the last lines that the first worker has printed. */
+    public synchronized String workerOutput() {
+        return workers.getFirst().outputTail();
+    }
+
     /** Makes workers started later lend this much memory, or more if the model needs it. */
     public void lendAtLeast(long bytes) {
         minWorkerBytes = bytes;
@@ -347,6 +358,7 @@ public final class DemoPool implements AutoCloseable {
         } else if (config.delayable()) {
             options.addAll(NodeProcess.REMOTE_CODECS);
         }
+        options.addAll(workerOptions);
         options.add("--timeout-factor=" + coordinator.time().timeoutFactor());
         return NodeProcess.worker(
                 launcher, id, config, address(), memory, folder.path(), network, options);
