@@ -117,7 +117,8 @@ final class Reservations {
     int reservedPositions(SessionId session, ShardKey shard) {
         Reservation reservation = active.get(session);
         Reservation previous = released.get(session);
-        if (previous != null && previous.reportsSinceRelease > 0) {
+        // A report may also count a turn that was rerouted just before its end, as in a handover.
+        if (previous != null && (previous.reportsSinceRelease > 0 || !previous.reported)) {
             reservation = previous;
         }
         return reservation != null && reservation.shards.contains(shard)

@@ -141,6 +141,26 @@ class LeaseTableTest {
         assertThat(table.reservedPositions("w", new SessionId(1, 1), serving().key()))
                 .isEqualTo(100);
         table.onReleased(ticket(1, 2, 100));
+        assertThat(unreported(2100)).isEqualTo(UnreportedLoad.NONE);
+    }
+
+    /** The report counts the session, too soon after its new route to be known to. */
+    @Test
+    void aTurnThatEndsJustAfterAHandoverLeavesItsPlaceToTheNextTurn() {
+        long stream = table.attached("w", 2000);
+        table.onRouted(ticket(1, 1, 100), 2000);
+        table.onReport("w", stream, 1, List.of(serving()), 3000);
+        table.onRouted(ticket(1, 2, 100), 3900);
+        table.onReport("w", stream, 1, List.of(serving()), 4000);
+        table.onReleased(ticket(1, 2, 100));
+
+        assertThat(unreported(4000)).isEqualTo(UnreportedLoad.NONE);
+        assertThat(table.reservedPositions("w", new SessionId(1, 1), serving().key()))
+                .isEqualTo(100);
+
+        for (int second = 5; second < 9; second++) {
+            table.onReport("w", stream, 1, List.of(serving()), 1000L * second);
+        }
         assertThat(table.reservedPositions("w", new SessionId(1, 1), serving().key())).isZero();
     }
 
