@@ -137,16 +137,17 @@ public final class BatchSizer {
                 route(session, generation.fed() + Math.min(rows, times().maxRows()) / 2.0);
         boolean brief =
                 generation.lastChunkRows() == 0 && generation.unfedRows() <= StageTimes.TILE_ROWS;
+        double chatNanos = chatNanos(session, all);
         int next =
                 new ChunkPlanner(
                                 route,
                                 rows,
                                 laterRows,
                                 generation.lastChunkRows(),
-                                brief ? 0 : chatNanos(session, all))
+                                brief ? 0 : chatNanos)
                         .nextRows();
         int size = Math.max(next, generation.lastChunkRows());
-        return new Prefill(next, size * route.chunksInFlight(size));
+        return new Prefill(next, size * route.chunksInFlight(size, chatNanos > 0));
     }
 
     /** Returns how many of these queued rows to compute at once, if no head has planned that. */

@@ -58,14 +58,22 @@ record RouteTimes(List<HopCost> hops, double depth, boolean sharesCores) {
         return hops.size() == 1 ? batchRows : Math.min(batchRows, creditRows);
     }
 
-    /** Returns how many chunks keep the bottleneck busy, with at least one more for jitter. */
-    int chunksInFlight(int rows) {
+    /**
+     * Returns how many chunks keep the bottleneck busy, with at least one more for jitter.
+     *
+     * @param besideChats whether to keep to that one, since tokens travel behind the chunks
+     */
+    int chunksInFlight(int rows, boolean besideChats) {
         if (hops.size() > 1 && hops.stream().allMatch(hop -> takeTurns(hop, hops.getFirst()))) {
             return 1; // nothing overlaps, and new requests would wait for every further chunk
         }
         double chunks = roundTripNanos(rows) / bottleneckNanos(rows);
         return Math.clamp(
-                (long) Math.ceil(Math.max(chunks + 1, ROUND_TRIPS_IN_FLIGHT * chunks)),
+                (long)
+                        Math.ceil(
+                                Math.max(
+                                        chunks + 1,
+                                        besideChats ? 0 : ROUND_TRIPS_IN_FLIGHT * chunks)),
                 2,
                 MAX_CHUNKS_IN_FLIGHT);
     }

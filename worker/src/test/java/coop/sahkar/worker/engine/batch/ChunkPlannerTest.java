@@ -76,8 +76,9 @@ class ChunkPlannerTest {
     }
 
     @Test
-    void aLongRouteHasHalfARoundTripOfChunksToSpare() {
-        assertThat(route(CPU, 8, 512, 30).chunksInFlight(64)).isBetween(12, 13);
+    void aPromptAloneHasHalfARoundTripOfChunksToSpare() {
+        assertThat(route(CPU, 8, 512, 30).chunksInFlight(64, false)).isBetween(12, 13);
+        assertThat(route(CPU, 8, 512, 30).chunksInFlight(64, true)).isBetween(9, 10);
     }
 
     @Test
@@ -88,7 +89,7 @@ class ChunkPlannerTest {
         assertThat(apart.decodeRows(12)).isEqualTo(4);
         assertThat(shared.decodeRows(12)).isEqualTo(12);
         assertThat(chunks(shared, 60, 0)).containsExactly(60);
-        assertThat(shared.chunksInFlight(64)).isOne();
+        assertThat(shared.chunksInFlight(64, false)).isOne();
     }
 
     @Test
