@@ -51,7 +51,7 @@ record GpuPlan(
     /**
      * Where uploading an expert takes longer than computing it, few misses replace a cached one.
      */
-    static final float CACHE_MISSES_ON_CPU = 0.95f;
+    private static final float CACHE_MISSES_ON_CPU = 0.95f;
 
     /** Wider batches may move the experts of one more layer to RAM for this many that are there. */
     private static final int HOST_LAYERS_PER_DISPLACED = 2;

@@ -167,7 +167,7 @@ public final class WorkerCommand extends Subcommand {
             defaultValue = "layers",
             description = {
                 "What the GPU holds of a mixture of experts that does not fit on it: layers (the experts of whole layers) or cache (the most used experts of all layers; needs llama.cpp v1.0, one card, and RAM for all experts).",
-                "'sahkar bench --expert-layouts' compares them. Default: ${DEFAULT-VALUE}."
+                "Default: ${DEFAULT-VALUE}."
             })
     private ExpertLayout expertLayout = ExpertLayout.LAYERS;
 

@@ -543,6 +543,7 @@ final class BenchCommand extends Subcommand {
 
     private void validate() {
         served.validate();
+        depth.validate();
         drafts.validate(file != null, distance.enabled());
         distance.validate(stages, tokens, served.enabled(), machines.enabled());
         machines.validate(stages, distance.emulated());

@@ -36,14 +36,18 @@ final class DepthBenchOptions {
         return depth != null;
     }
 
+    void validate() {
+        require(
+                depth == null || (depth >= 1 && depth <= MAX_DEPTH),
+                "--depth takes a number from 1 to " + MAX_DEPTH + ".");
+    }
+
     /** Returns the tokens per second by setting and by batch width. */
     Map<String, Map<Integer, Double>> measure(
             Path model, @Nullable Path llama, int threads, int rounds, Consumer<String> steps)
             throws IOException {
         int tokens = Objects.requireNonNull(depth);
-        require(
-                tokens >= 1 && tokens <= MAX_DEPTH,
-                "--depth takes a number from 1 to " + MAX_DEPTH + ".");
+
         try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
             LlamaLibrary library = BenchCommand.library(llama, folder.path());
             Map<String, KvType> caches = new LinkedHashMap<>();
