@@ -350,6 +350,10 @@ class AccessTableTest {
             List<Reply> replies = new ArrayList<>(List.of(repair(node, pool.ticket)));
 
             pool.client(Sender.OPERATOR).ok("POST", "/v1/notice", Map.of("text", "Down on Monday"));
+            // A model that is lost before the leader has recorded its first load has no outage.
+            pool.advanceUntil(() ->
+                    pool.state().models().values().stream()
+                            .noneMatch(model -> model.phase().isIncomplete()));
             pool.workers.forEach(FakeWorker::kill);
             pool.advanceUntil(() ->
                     worker.received.stream()
