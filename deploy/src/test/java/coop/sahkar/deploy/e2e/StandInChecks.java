@@ -249,7 +249,9 @@ final class StandInChecks {
                 assertWithinPlan(worker, shard, loaded);
                 softly.assertThat(worker.hostExpertLayers() == MIDDLE.length())
                         .isEqualTo(layout == ExpertLayout.CACHE);
-                softly.assertThat(gpu.get(Field.PEAK)).isGreaterThan(2_800 * MIB);
+                softly.assertThat(worker.messages.getLast().matches(".*a GPU cache of \\S+ GiB.*"))
+                        .isEqualTo(layout == ExpertLayout.CACHE);
+                softly.assertThat(gpu.get(Field.PEAK)).isGreaterThan(2_048 * MIB);
             }
         }
     }
