@@ -324,6 +324,14 @@ class AccessTableTest {
         }
     }
 
+    /** A model that is lost before the leader has recorded its first load has no outage. */
+    private static void causeOutage(AccessTestPool pool) {
+        pool.advanceUntil(() ->
+                pool.state().models().values().stream()
+                        .noneMatch(model -> model.phase().isIncomplete()));
+        pool.workers.forEach(FakeWorker::kill);
+    }
+
     @Test
     void aGuestsWorkerLearnsOnlyWhatARouteOrADownloadNeeds() throws Exception {
         try (AccessTestPool pool = new AccessTestPool(directory, true)) {
@@ -350,11 +358,7 @@ class AccessTableTest {
             List<Reply> replies = new ArrayList<>(List.of(repair(node, pool.ticket)));
 
             pool.client(Sender.OPERATOR).ok("POST", "/v1/notice", Map.of("text", "Down on Monday"));
-            // A model that is lost before the leader has recorded its first load has no outage.
-            pool.advanceUntil(() ->
-                    pool.state().models().values().stream()
-                            .noneMatch(model -> model.phase().isIncomplete()));
-            pool.workers.forEach(FakeWorker::kill);
+            causeOutage(pool);
             pool.advanceUntil(() ->
                     worker.received.stream()
                             .anyMatch(message -> !message.getNotice().getOutage().isEmpty()));
