@@ -13,6 +13,7 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.worker.stage.StageTimes;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -43,10 +44,10 @@ class MultiTurnCacheIT {
     /** An upper bound on the tokens that a turn adds, including those of the chat template. */
     private static final int NEW_TOKENS = 60;
 
-    /**
-     * A third of the model fits only with an 8-bit KV cache. llama.cpp has one attention kernel for
-     * that, so texts are identical whatever the chunk sizes. For F16 it has two.
-     */
+    /** A first message that leaves three turns below an attention tile. */
+    private static final int SHORT_TOKENS = 1;
+
+    /** A third of the model fits only with an 8-bit KV cache. */
     private static final String WORKER_MEMORY = "34M";
 
     @TempDir private static Path scratch = Path.of("");
@@ -78,7 +79,15 @@ class MultiTurnCacheIT {
         return pool().client(pool().createKey("member" + ++accounts));
     }
 
+    /** A chunk of a whole tile takes another attention kernel, which rounds differently. */
+    private static void assertRoundsAlikeInAnyChunks(int promptTokens) {
+        assertThat(promptTokens).as("tokens of the prompt").isLessThan(StageTimes.TILE_ROWS);
+    }
+
     private void assertSameUncached(MultiTurnBench.Turn turn) {
+
+        assertRoundsAlikeInAnyChunks(turn.promptTokens());
+        assertThat(turn.cachedTokens()).isPositive();
         MultiTurnBench.Turn uncached;
         try (InferenceClient other = newAccount()) {
             uncached = new MultiTurnBench(other, pool().model()).turn(turn.chat());
@@ -103,16 +112,21 @@ class MultiTurnCacheIT {
         long cachedAtHeads = turns.stream().mapToLong(MultiTurnBench.Turn::cachedTokens).sum();
         await("what the stages report")
                 .untilAsserted(() -> assertThat(reusedRows()).isEqualTo(3 * cachedAtHeads));
-        turns.forEach(this::assertSameUncached);
+        try (InferenceClient client = newAccount()) {
+            new MultiTurnBench(client, pool().model())
+                    .run(SHORT_TOKENS, CHATS)
+                    .forEach(this::assertSameUncached);
+        }
     }
 
     @Test
     @Order(2)
     void aPromptReusesThePreviousCompletion() {
-        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(40).build();
-        String prompt = "Tariq and Meera went to the sea. ".repeat(8);
+        GenerationOptions greedy = GenerationOptions.builder().temperature(0).maxTokens(20).build();
+        String prompt = "Tariq and Meera went to the sea. ".repeat(4);
         Completion first = complete(prompt, greedy);
         Completion next = complete(prompt + first.text() + " Then", greedy);
+        assertRoundsAlikeInAnyChunks(next.usage().promptTokens());
         assertThat(next.usage().cachedTokens())
                 .isGreaterThanOrEqualTo(first.usage().promptTokens())
                 .isLessThan(next.usage().promptTokens());
@@ -132,9 +146,14 @@ class MultiTurnCacheIT {
     @Order(3)
     @CampaignOnly
     void aWorkerThatDiedBetweenTwoTurnsIsReplaced() throws Exception {
-        MultiTurnBench bench = new MultiTurnBench(pool().client(), pool().model());
+        try (InferenceClient client = newAccount()) {
+            killBetweenTurns(new MultiTurnBench(client, pool().model()));
+        }
+    }
+
+    private void killBetweenTurns(MultiTurnBench bench) throws Exception {
         for (int stage = 2; stage > 0; stage--) {
-            MultiTurnBench.Turn before = bench.run(HISTORY_TOKENS, 1).getFirst();
+            MultiTurnBench.Turn before = bench.run(SHORT_TOKENS, 1).getFirst();
             RouteStage dead = before.completion().answering().route().get(stage);
             pool().node(dead.workerId()).kill();
             MultiTurnBench.Turn next = bench.turn(nextTurn(before));
