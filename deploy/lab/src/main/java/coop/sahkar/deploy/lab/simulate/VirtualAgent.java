@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,6 +35,7 @@ final class VirtualAgent {
     private final int killTurn;
     private final int drainTurn;
     private int turn;
+    private int lastFaultTurn;
     private long deadlineMillis;
     private long placement;
     private long placedMillis;
@@ -82,12 +84,23 @@ final class VirtualAgent {
         }
         boolean ready =
                 world.workers().size() == RealSize.WORKERS
-                        && world.workers().stream().allMatch(VirtualAgent::isServing);
+                        && world.workers().stream().allMatch(VirtualAgent::isServing)
+                        && everySpanHasASpare();
         if (ready && world.nowMillis() - placedMillis >= SETTLED_MILLIS) {
             action.run();
         } else {
             world.scheduler().after(POLL_MILLIS, () -> whenSettled(action));
         }
+    }
+
+    /** A new worker may take another span while the planner still awaits the one it replaces. */
+    private boolean everySpanHasASpare() {
+        return world.workers().stream()
+                .flatMap(worker -> worker.shards().stream())
+                .collect(Collectors.groupingBy(shard -> shard.key, Collectors.counting()))
+                .values()
+                .stream()
+                .allMatch(replicas -> replicas > 1);
     }
 
     private static boolean isServing(VirtualWorker worker) {
@@ -117,23 +130,27 @@ final class VirtualAgent {
         VirtualGeneration generation =
                 world.workload().submitScripted(request, ACCOUNT, cachedRoute, onFinished);
         if (turn == killTurn || turn == drainTurn) {
-            boolean kills = turn == killTurn;
-            Runnable fault = () -> injectFault(generation.workers(), kills);
+            int faultTurn = turn;
+            Runnable fault = () -> injectFault(generation.workers(), faultTurn);
+            // At the latest with the first token, so that the fault cannot fall into the next turn.
+            generation.onFirstToken(fault);
             if (random.happens(0.5)) {
                 world.scheduler()
                         .after(
                                 random.between(1, newTokens / 2 * (long) size.rowMillis() + 1),
                                 fault);
-            } else {
-                generation.onFirstToken(fault);
             }
         }
     }
 
-    private void injectFault(List<String> route, boolean kills) {
+    private void injectFault(List<String> route, int faultTurn) {
+        if (faultTurn <= lastFaultTurn) {
+            return;
+        }
+        lastFaultTurn = faultTurn;
         VirtualWorker worker = Objects.requireNonNull(world.worker(random.pick(route)));
         world.resetGapTimers(worker);
-        if (kills) {
+        if (faultTurn == killTurn) {
             world.faults().killAndReplace(worker);
         } else {
             world.faults().drainAndReplace(worker);

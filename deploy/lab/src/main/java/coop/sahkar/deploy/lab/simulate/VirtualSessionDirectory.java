@@ -53,6 +53,12 @@ final class VirtualSessionDirectory implements Links {
         ring.send(worker, to.workerId(), to.span().first(), message);
     }
 
+    /** Without a rate, a head would fill a slow link with drafts that no real one sends. */
+    @Override
+    public double nanosPerByte(RouteStage to) {
+        return ring.hasRealSize() ? 1e9 / RealSize.UPLINK_BYTES_PER_SECOND : 0;
+    }
+
     @Override
     public boolean isCongested(RouteStage to) {
         return ring.find(worker, to.workerId()).filter(VirtualLink::isCongested).isPresent();
