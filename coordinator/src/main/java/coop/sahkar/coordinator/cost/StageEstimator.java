@@ -26,7 +26,8 @@ public record StageEstimator(ModelFootprint footprint, Experts experts) {
     private static final double CPU_ATTENTION_FACTOR = 2;
 
     /**
-     * An 8-bit cache slows a token's attention on a CPU by this factor, and a prompt's not at all.
+     * An 8-bit cache slows a token's attention on a CPU by this factor, and a prompt's too little
+     * to count.
      */
     private static final double CPU_Q8_FACTOR = 1.5;
 

@@ -82,7 +82,7 @@ public final class LlamaEncoder implements Encoder {
         StageOptions options =
                 new StageOptions(
                         assigned.threads(), maxTokens, sequences, maxRows, StageOptions.KvType.F16);
-        MemorySegment callback = segments == null ? MemorySegment.NULL : segments.callback(arena);
+        MemorySegment callback = segments == null ? MemorySegment.NULL : segments.pointer(arena);
         try {
             context =
                     model.openContext(

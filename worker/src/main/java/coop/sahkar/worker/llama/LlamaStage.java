@@ -39,6 +39,8 @@ import java.util.List;
 import java.util.Objects;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A shard and its KV cache, computed by llama.cpp. Owned by the thread that opens it; other threads
@@ -48,6 +50,8 @@ import org.jspecify.annotations.Nullable;
  * performs the same arithmetic in the same order as the unsplit model.
  */
 public final class LlamaStage implements Stage {
+    private static final Logger LOG = LoggerFactory.getLogger(LlamaStage.class);
+
     /** llama.cpp moves a bounded number of cells per defragmentation. */
     private static final int MAX_COMPACTIONS = 4;
 
@@ -436,8 +440,11 @@ public final class LlamaStage implements Stage {
 
     private int decode(MemorySegment nativeBatch, long hiddenBytes) {
         tap.arm(hiddenBytes);
-        if (attention != null) {
-            var _ = attention.takeFailure(); // of an MTP block, where it spoils only drafts
+        Throwable ofMtp = attention == null ? null : attention.takeFailure();
+        if (ofMtp != null) {
+            LOG.warn(
+                    "The attention of a multi-token prediction failed, which spoils only drafts",
+                    ofMtp);
         }
         return model.decode(context, nativeBatch, met -> contention = met);
     }

@@ -1,20 +1,14 @@
 package coop.sahkar.worker.llama;
 
-import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT_UNALIGNED;
-import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufTensor;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.worker.llama.binding.ContextBindings;
 import java.lang.foreign.Arena;
-import java.lang.foreign.FunctionDescriptor;
-import java.lang.foreign.Linker;
 import java.lang.foreign.MemorySegment;
-import java.lang.invoke.MethodHandle;
-import java.lang.invoke.MethodHandles;
 import java.util.BitSet;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -24,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * trained with it, but llama.cpp adds the first segment's to every token, which changes scores and
  * rankings. The evaluation callback adds the difference before the first norm.
  */
-final class SegmentEmbeddings {
+final class SegmentEmbeddings implements EvalCallback {
     private static final TensorName INPUT = new TensorName("inp_embd");
 
     private final ContextBindings calls;
@@ -57,19 +51,6 @@ final class SegmentEmbeddings {
                 calls, difference, arena.allocate(JAVA_FLOAT, (long) maxRows * width));
     }
 
-    /** The function pointer for {@code cb_eval}; valid as long as the arena. */
-    MemorySegment callback(Arena arena) {
-        FunctionDescriptor signature =
-                FunctionDescriptor.of(JAVA_BOOLEAN, JAVA_LONG, JAVA_BOOLEAN, JAVA_LONG);
-        try {
-            MethodHandle onNode =
-                    MethodHandles.lookup().bind(this, "onNode", signature.toMethodType());
-            return Linker.nativeLinker().upcallStub(onNode, signature, arena);
-        } catch (ReflectiveOperationException e) {
-            throw new LinkageError("SegmentEmbeddings.onNode was not found", e);
-        }
-    }
-
     /** Prepares for a batch in which these rows belong to a second segment. */
     void expect(BitSet rows) {
         secondSegmentRows.clear();
@@ -82,9 +63,8 @@ final class SegmentEmbeddings {
         return applied;
     }
 
-    /** Called as {@link HiddenStateTap}'s method is; an exception would abort the process. */
-    @SuppressWarnings("unused")
-    private boolean onNode(long tensor, boolean isQuery, long userData) {
+    @Override
+    public boolean onNode(long tensor, boolean isQuery, long userData) {
         if (isQuery) {
             return !applied && INPUT.matchesAt(tensor + calls.tensorNameOffset());
         }

@@ -97,12 +97,16 @@ final class SendWindow {
 
     /** Returns the size of the piece that may be sent now; 0 to wait. */
     int nextPieceBytes(boolean decoding, long nowNanos) {
-        return pacingNanos(decoding, nowNanos) > 0 ? 0 : pieceInWindow(decoding, nowNanos);
+        int piece = pieceInWindow(decoding, nowNanos);
+        return pacingNanos(piece, decoding, nowNanos) > 0 ? 0 : piece;
     }
 
     /** Returns how long the next piece waits although the window is open; else 0. */
     long pacingNanos(boolean decoding, long nowNanos) {
-        int piece = pieceInWindow(decoding, nowNanos);
+        return pacingNanos(pieceInWindow(decoding, nowNanos), decoding, nowNanos);
+    }
+
+    private long pacingNanos(int piece, boolean decoding, long nowNanos) {
         double maxBurstBytes = Math.max(minWindowBytes, rate() * allowanceNanos(decoding) / 2);
         double excess = burstBytes(nowNanos) + piece / 2.0 - maxBurstBytes;
         return piece == 0 || excess <= 0 || rate() == 0
