@@ -59,7 +59,7 @@ class OptionAliasesTest {
     @ParameterizedTest
     @MethodSource("aliases")
     void helpShowsThePreferredNameFirstAndUsesItInExamples(Alias alias) {
-        String help = InProcessCli.run(Map.of(), alias.commandName(), "--help").out();
+        String help = InProcessCli.run(Map.of(), alias.commandName(), "--help-all").out();
         assertThat(help).containsOnlyOnce("--%s, --%s".formatted(alias.preferred, alias.released));
         assertThat(help.replace(", --" + alias.released, ""))
                 .doesNotContainPattern("--" + alias.released + "(?![\\w-])");

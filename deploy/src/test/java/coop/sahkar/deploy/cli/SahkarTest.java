@@ -75,17 +75,6 @@ class SahkarTest {
     }
 
     @Test
-    void helpGroupsTheCommandsOnOneLineEachAndListsTheExitCodes() {
-        String help = run("--help").out();
-        assertThat(help)
-                .contains("Use a pool:", "Lend a machine:", "Measure and test:", "Exit codes:");
-        assertThat(Sahkar.fullCommandLine().getSubcommands().keySet())
-                .contains("demo", "bench", "faults", "simulate")
-                .allSatisfy(name ->
-                        assertThat(help).containsPattern("(?m)^  " + name + " +[A-Z].{5,63}\\.$"));
-    }
-
-    @Test
     void noCommandIsAUsageError() {
         assertThat(run())
                 .matches(r -> r.exitCode() == ExitCode.USAGE && r.err().contains("--help"));
@@ -223,6 +212,7 @@ class SahkarTest {
                         "chat",
                         "simulate",
                         "prepare",
+                        "completion",
                         "help");
         assertThat(run("version", "--json").out()).startsWith("{").contains("\"protocol\" : ");
     }

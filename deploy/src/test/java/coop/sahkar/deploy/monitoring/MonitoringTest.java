@@ -154,7 +154,7 @@ class MonitoringTest {
     private void assertCommandExists(String... words) {
         InProcessCli.Run help =
                 helpByCommand.computeIfAbsent(
-                        words[0], word -> InProcessCli.run(Map.of(), word, "--help"));
+                        words[0], word -> InProcessCli.run(Map.of(), word, "--help-all"));
         assertThat(help.exitCode()).as(String.join(" ", words)).isZero();
         assertThat(help.out())
                 .contains(Arrays.stream(words).filter(w -> w.matches("[a-z]+")).toList());

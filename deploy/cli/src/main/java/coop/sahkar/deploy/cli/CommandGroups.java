@@ -15,6 +15,7 @@ import coop.sahkar.deploy.cli.admin.UsageCommand;
 import coop.sahkar.deploy.cli.admin.VoteCommand;
 import coop.sahkar.deploy.cli.admin.WorkersCommand;
 import coop.sahkar.deploy.cli.doctor.DoctorCommand;
+import coop.sahkar.deploy.cli.help.CompletionCommand;
 import coop.sahkar.deploy.cli.install.LlamaCommand;
 import coop.sahkar.deploy.cli.install.UninstallCommand;
 import coop.sahkar.deploy.cli.install.UpgradeCommand;
@@ -109,8 +110,12 @@ final class CommandGroups {
                             "Other",
                             List.of(
                                     entry("prepare", PROVIDED),
+                                    entry("completion", CompletionCommand.class),
                                     entry("version", VersionCommand.class),
                                     entry("help", HelpCommand.class))));
+
+    /** The other groups need {@code --help-all}. */
+    private static final int BRIEF_GROUPS = 4;
 
     /** Summaries for library commands, whose descriptions do not start with one. */
     private static final Map<String, String> SUMMARIES =
@@ -149,9 +154,9 @@ final class CommandGroups {
     }
 
     /** Renders the command list of {@code sahkar --help}, one line per command. */
-    static String render(Help help) {
+    static String render(Help help, boolean full) {
         StringBuilder text = new StringBuilder();
-        for (Group group : GROUPS) {
+        for (Group group : full ? GROUPS : GROUPS.subList(0, BRIEF_GROUPS)) {
             String heading = "%n%s:%n".formatted(group.heading());
             for (Map.Entry<String, Class<?>> listed : group.commands()) {
                 String name = listed.getKey();

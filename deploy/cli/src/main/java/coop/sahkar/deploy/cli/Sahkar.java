@@ -5,6 +5,9 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.WatchdogLink;
 import coop.sahkar.base.process.WatchdogLink.Event;
 import coop.sahkar.base.process.WindowsProcess;
+import coop.sahkar.deploy.cli.help.CompletionCommand;
+import coop.sahkar.deploy.cli.help.HelpPages;
+import coop.sahkar.deploy.cli.help.PreferredNamesHelp;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.service.ServiceCommand;
 import coop.sahkar.deploy.cli.support.BooleanConverter;
@@ -14,10 +17,14 @@ import coop.sahkar.deploy.cli.support.VersionCommand;
 import coop.sahkar.donor.install.DonorInstallation;
 import coop.sahkar.donor.service.LaunchAgent;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.HelpCommand;
@@ -25,6 +32,8 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.UsageMessageSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParameterException;
+import picocli.CommandLine.ParseResult;
+import picocli.CommandLine.RunLast;
 import picocli.CommandLine.Spec;
 
 /** The {@code sahkar} command. */
@@ -32,31 +41,33 @@ import picocli.CommandLine.Spec;
         name = "sahkar",
         synopsisSubcommandLabel = "COMMAND",
         versionProvider = VersionCommand.VersionProvider.class,
-        description = {
-            "Free, cooperative inference of large language models.",
-            "",
-            "People who have a computer to spare run workers; each holds some layers of a model,"
-                    + " and each request flows through all of them.",
-            ""
-        },
-        footer = {
-            "",
-            "Every option can also be set in the environment (SAHKAR_WORKER_MEMORY=8G, or",
-            "SAHKAR_MEMORY=8G for every command that has it) or in a file of lines such as",
-            "worker.memory=8G: ~/.config/sahkar/config.properties, or --config FILE. The",
-            "command line overrides the environment, which overrides the file."
-        })
+        description = "Free, cooperative inference of large language models.")
 public final class Sahkar implements Runnable {
     /** Commands that inspect the options of other commands. */
     private static final Set<Class<?>> NEED_ALL_COMMANDS =
-            Set.of(ServiceCommand.class, HelpCommand.class);
+            Set.of(ServiceCommand.class, HelpCommand.class, CompletionCommand.class);
+
+    private static final String SETTINGS_HELP =
+            """
+            Every option can also be set in the environment (SAHKAR_WORKER_MEMORY=8G, or
+            SAHKAR_MEMORY=8G for every command that has it) or in a file of lines such as
+            worker.memory=8G: ~/.config/sahkar/config.properties, or --config FILE. The
+            command line overrides the environment, which overrides the file.\
+            """;
 
     @Option(
             names = {"-h", "--help"},
             usageHelp = true,
-            description = "Show this help and exit.")
+            description = "Show the common commands.")
     @SuppressWarnings("UnusedVariable") // Read by picocli.
     private boolean help;
+
+    @Option(
+            names = HelpPages.FULL_OPTION,
+            help = true,
+            description = "Show this page, with all commands.")
+    @SuppressWarnings("UnusedVariable") // Read by picocli.
+    private boolean fullHelp;
 
     @Option(
             names = {"-V", "--version"},
@@ -72,12 +83,14 @@ public final class Sahkar implements Runnable {
     }
 
     /** Runs the command line and returns the exit code instead of exiting. */
-    public static int run(String[] args, Map<String, String> environment) {
+    public static int run(String[] typed, Map<String, String> environment) {
+        String[] args = withoutHelpCommand(typed);
         Logging.setVerbosity(0);
         CommandLine command = buildCommandLine(commandsToLoad(args));
         CliExceptionHandler handler = new CliExceptionHandler();
         command.setExecutionExceptionHandler(handler);
         command.setParameterExceptionHandler(handler);
+        command.setExecutionStrategy(Sahkar::execute);
         try {
             DonorInstallation.requireCommand(args.length == 0 ? "" : args[0]);
             Settings settings = Settings.read(args, environment);
@@ -97,6 +110,63 @@ public final class Sahkar implements Runnable {
             }
             return handler.report(error, command.getErr());
         }
+    }
+
+    /** Turns {@code help models rm} into {@code models rm --help}. */
+    private static String[] withoutHelpCommand(String[] args) {
+        if (args.length == 0
+                || !args[0].equals("help")
+                || (args.length > 1
+                        && !args[1].startsWith("-")
+                        && CommandGroups.find(args[1]).isEmpty())) {
+            return args;
+        }
+        return Stream.concat(Arrays.stream(args).skip(1), Stream.of("--help"))
+                .toArray(String[]::new);
+    }
+
+    private static int execute(ParseResult parsed) {
+        List<CommandLine> commands = parsed.asCommandLineList();
+        List<String> flags = new ArrayList<>();
+        for (CommandLine command : commands) {
+            ParseResult own = command.getParseResult();
+            own.matchedOptions().forEach(option -> flags.add(option.longestName()));
+            if (command.isStopAtPositional()) {
+                own.matchedPositionals().forEach(word -> flags.addAll(word.originalStringValues()));
+            }
+        }
+        boolean full = flags.contains(HelpPages.FULL_OPTION);
+        if (!full && !flags.contains("--help") && !flags.contains("-h")) {
+            return new RunLast().execute(parsed);
+        }
+        if (commands.size() == 1) {
+            printOverview(commands.getFirst(), full);
+        } else {
+            (full ? HelpPages.FULL : HelpPages.BRIEF).print(commands.getLast());
+        }
+        return ExitCode.OK;
+    }
+
+    private static void printOverview(CommandLine root, boolean full) {
+        UsageMessageSpec usage = root.getCommandSpec().usageMessage();
+        usage.commandListHeading("").footerHeading("%n");
+        usage.sectionMap()
+                .put(
+                        UsageMessageSpec.SECTION_KEY_COMMAND_LIST,
+                        help -> CommandGroups.render(help, full));
+        if (full) {
+            usage.exitCodeListHeading("%nExit codes:%n")
+                    .exitCodeList(exitCodes())
+                    .footer(SETTINGS_HELP);
+        } else {
+            usage.sectionMap().remove(UsageMessageSpec.SECTION_KEY_OPTION_LIST);
+            usage.footer(
+                    Advice.FIRST_STEPS.text(),
+                    "",
+                    "'sahkar COMMAND --help' describes a command, and 'sahkar --help-all' adds",
+                    "more commands, the settings file and the exit codes.");
+        }
+        root.usage(root.getOut());
     }
 
     /** Keeps picocli from reading {@code --served-by @members} as the name of an argument file. */
@@ -169,9 +239,7 @@ public final class Sahkar implements Runnable {
         command.registerConverter(Path.class, Settings::parsePath);
         command.registerConverter(boolean.class, BooleanConverter::parse);
         command.registerConverter(Boolean.class, BooleanConverter::parse);
-        command.setHelpFactory(PreferredNamesHelp::new);
-        command.setUsageHelpAutoWidth(!WindowsProcess.IS_WINDOWS); // There it would start cmd.exe.
-        command.setUsageHelpLongOptionsMaxWidth(32);
+        PreferredNamesHelp.configure(command);
         command.setCaseInsensitiveEnumValuesAllowed(true);
         command.setAbbreviatedOptionsAllowed(false);
         CommandLine service = command.getSubcommands().get("service");
@@ -180,12 +248,6 @@ public final class Sahkar implements Runnable {
                     true); // The remaining options belong to the wrapped command.
             ServiceCommand.describe(service.getCommandSpec().usageMessage());
         }
-        UsageMessageSpec usage = command.getCommandSpec().usageMessage();
-        usage.commandListHeading("")
-                .footerHeading("%n" + Advice.FIRST_STEPS.text().replace("\n", "%n") + "%n")
-                .exitCodeListHeading("%nExit codes:%n")
-                .exitCodeList(exitCodes());
-        usage.sectionMap().put(UsageMessageSpec.SECTION_KEY_COMMAND_LIST, CommandGroups::render);
         return command;
     }
 

@@ -9,6 +9,7 @@ import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -36,12 +37,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Manage the certificates and join tokens of a co-operative.",
             "",
-            "Certificates make a pool that spans several machines encrypted and closed. 'init' creates a co-operative for an existing, stopped coordinator. 'token' issues a join token, which contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join); 'join' here is for publishers. 'list' shows the nodes that have joined; 'revoke' makes the whole pool reject a node's certificates.",
+            "Certificates make a pool that spans several machines encrypted and closed. token, list, revoke and share-key need a coordinator's certificate: run them on its machine, as its user.",
             "",
-            "token, list, revoke and share-key need a coordinator's certificate: run them on its machine, as its user.",
-            "",
-            "Issuing certificates takes the CA key, tls/authority.pem, which every coordinator of a new pool has. In a pool created by 0.3.0 or earlier, 'share-key' copies it to all present and future coordinators. That cannot be undone: a removed coordinator keeps its copy.",
-            ""
         },
         footer = {
             "",
@@ -56,11 +53,32 @@ public final class IdentityCommand extends Subcommand {
     private static final int SHARE_POLL_MILLIS = 500;
 
     enum Action {
+        @ActionHelp(
+                value = "Create a co-operative for an existing, stopped coordinator.",
+                options = "--name --id --host")
         INIT,
+        @ActionHelp(
+                value = {
+                    "Issue a join token.",
+                    "It contains the coordinators' addresses, what is needed to verify them, and a secret. Workers and new coordinators use it at startup (--join)."
+                },
+                options = "--role --uses --minutes")
         TOKEN,
+        @ActionHelp(
+                value = "Get a certificate for this machine, to publish models.",
+                options = "--join --id --host")
         JOIN,
+        @ActionHelp("List the nodes that have joined, and the open tokens.")
         LIST,
+        @ActionHelp(
+                value = "Make the whole pool reject a node's certificates.",
+                parameters = "ROLE/ID",
+                options = "--reason")
         REVOKE,
+        @ActionHelp({
+            "Copy the CA key to all coordinators.",
+            "Issuing certificates takes the CA key, tls/authority.pem, which every coordinator of a new pool has. In a pool created by 0.3.0 or earlier, 'share-key' copies it to all present and future coordinators. That cannot be undone: a removed coordinator keeps its copy."
+        })
         SHARE_KEY;
 
         @Override
@@ -75,17 +93,10 @@ public final class IdentityCommand extends Subcommand {
     @Mixin private ReasonOption reason = new ReasonOption();
     @Mixin private OutputOption output = new OutputOption();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            description = "init, token, join, list, revoke or share-key.")
+    @Parameters(index = "0", paramLabel = "ACTION")
     private Action action = Action.LIST;
 
-    @Parameters(
-            index = "1",
-            arity = "0..1",
-            paramLabel = "ROLE/ID",
-            description = "The node to revoke, such as worker/w-x2k4m7ab.")
+    @Parameters(index = "1", arity = "0..1", paramLabel = "ROLE/ID")
     private @Nullable String node;
 
     @Option(

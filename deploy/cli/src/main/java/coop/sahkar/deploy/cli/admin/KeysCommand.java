@@ -7,6 +7,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.member.PoolWarnings;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -50,28 +51,23 @@ import picocli.CommandLine.Parameters;
         })
 public final class KeysCommand extends Subcommand {
     enum Action {
+        @ActionHelp(
+                value = "Create an API key, which is shown only once.",
+                options = "--account --role --tier --label --served-by")
         CREATE,
+        @ActionHelp("List the API keys.")
         LIST,
+        @ActionHelp(value = "Revoke an API key.", parameters = "KEY-ID", options = "--reason")
         REVOKE
     }
 
     @Mixin private ReasonOption reason = new ReasonOption();
     @Mixin private OperatorOptions operator = new OperatorOptions(reason::text);
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description = "create, list (the default) or revoke.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
-    @Parameters(
-            index = "1",
-            paramLabel = "KEY-ID",
-            arity = "0..1",
-            defaultValue = "",
-            description = "revoke: the key's id, as shown by 'list'.")
+    @Parameters(index = "1", paramLabel = "KEY-ID", arity = "0..1", defaultValue = "")
     private String keyId = "";
 
     @Option(

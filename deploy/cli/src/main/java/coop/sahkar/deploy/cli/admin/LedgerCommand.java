@@ -8,6 +8,7 @@ import coop.sahkar.deploy.cli.admin.LedgerClient.LedgerSnapshot;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -44,8 +45,16 @@ import picocli.CommandLine.Parameters;
         })
 public final class LedgerCommand extends Subcommand {
     enum Action {
+        @ActionHelp("Show every account's credits.")
         BALANCES,
+        @ActionHelp(
+                value = {
+                    "Save the accounts and recent postings.",
+                    "The file is JSON if its name ends in .json, and otherwise CSV."
+                },
+                parameters = "FILE")
         EXPORT,
+        @ActionHelp(value = "Show one account, by its name or a worker's id.", parameters = "NAME")
         STATEMENT
     }
 
@@ -53,20 +62,10 @@ public final class LedgerCommand extends Subcommand {
     @Mixin private ApiKeyOption key = new ApiKeyOption();
     @Mixin private OutputOption output = new OutputOption();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "balances",
-            description =
-                    "balances (the default); export FILE: accounts and recent postings, as JSON if FILE ends in .json, otherwise as CSV; statement NAME: one account, or a worker's account by the worker's id.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "balances")
     private Action action = Action.BALANCES;
 
-    @Parameters(
-            index = "1",
-            paramLabel = "FILE|NAME",
-            arity = "0..1",
-            description = "The file to export to, or the account of the statement.")
+    @Parameters(index = "1", paramLabel = "FILE|NAME", arity = "0..1")
     private @Nullable String argument;
 
     @Option(

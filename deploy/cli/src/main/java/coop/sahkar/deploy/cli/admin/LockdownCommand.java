@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.admin;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
@@ -38,19 +39,17 @@ public final class LockdownCommand extends Subcommand {
     private static final String PATH = "/v1/lockdown";
 
     enum Action {
+        @ActionHelp("Show whether a lockdown is on.")
         STATUS,
+        @ActionHelp(value = "Start a lockdown.", options = "--since --reason")
         ON,
+        @ActionHelp("End the lockdown.")
         OFF
     }
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "status",
-            description = "status (the default), on or off.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "status")
     private Action action = Action.STATUS;
 
     @Option(

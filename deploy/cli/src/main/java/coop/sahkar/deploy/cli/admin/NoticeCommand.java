@@ -4,6 +4,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -38,22 +39,20 @@ public final class NoticeCommand extends Subcommand {
     private static final String PATH = "/v1/notice";
 
     enum Action {
+        @ActionHelp("Show the notice.")
         SHOW,
+        @ActionHelp(value = "Set the notice, on one line.", parameters = "TEXT")
         SET,
+        @ActionHelp("Remove the notice.")
         CLEAR
     }
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "show",
-            description = "show (the default), set or clear.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "show")
     private Action action = Action.SHOW;
 
-    @Parameters(index = "1..*", paramLabel = "TEXT", description = "set: the notice, on one line.")
+    @Parameters(index = "1..*", paramLabel = "TEXT")
     private List<String> words = List.of();
 
     @Mixin private OutputOption output = new OutputOption();

@@ -4,6 +4,8 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.YesOption;
+import coop.sahkar.deploy.cli.help.ActionHelp;
+import coop.sahkar.deploy.cli.help.Actions;
 import coop.sahkar.deploy.cli.invite.InviteCommand;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -65,25 +67,62 @@ public final class PeopleCommand extends Subcommand {
 
     /** Each action lists its options, because an ignored filter would select too many accounts. */
     enum Action {
-        LIST("--invitation --since --search --role --suspended --applicants --first --count"),
-        TIER("--tier --reason"),
-        SUSPEND("--invitation --since --reason --block"),
-        REINSTATE("--invitation --since --reason"),
-        ADMIT("--invitation --since --reason"),
-        DELETE("--invitation --since --reason --block"),
-        BLOCK("--for --reason"),
-        UNBLOCK("--reason"),
-        BLOCKS(""),
-        REPORTS("");
-
-        private final String options;
-
-        Action(String options) {
-            this.options = options;
-        }
+        @ActionHelp(
+                value = "List the accounts, newest first.",
+                options =
+                        "--invitation --since --search --role --suspended --applicants --first --count")
+        LIST,
+        @ActionHelp(
+                value = "Give accounts the limits of another tier.",
+                parameters = "NAME...",
+                options = "--tier --reason")
+        TIER,
+        @ActionHelp(
+                value = {
+                    "Suspend accounts, with their keys and machines.",
+                    "Name the accounts, or select them with --invitation or --since."
+                },
+                parameters = "[NAME...]",
+                options = "--invitation --since --reason --block")
+        SUSPEND,
+        @ActionHelp(
+                value = {
+                    "End suspensions.",
+                    "Name the accounts, or select them with --invitation or --since."
+                },
+                parameters = "[NAME...]",
+                options = "--invitation --since --reason")
+        REINSTATE,
+        @ActionHelp(
+                value = {
+                    "Make guests members.",
+                    "Name the accounts, or select them with --invitation or --since."
+                },
+                parameters = "[NAME...]",
+                options = "--invitation --since --reason")
+        ADMIT,
+        @ActionHelp(
+                value = {
+                    "Delete guests permanently.",
+                    "Name the accounts, or select them with --invitation or --since."
+                },
+                parameters = "[NAME...]",
+                options = "--invitation --since --reason --block")
+        DELETE,
+        @ActionHelp(
+                value = "Block an IP address or a network.",
+                parameters = "NETWORK",
+                options = "--for --reason")
+        BLOCK,
+        @ActionHelp(value = "Lift a block.", parameters = "ID", options = "--reason")
+        UNBLOCK,
+        @ActionHelp("List the blocks.")
+        BLOCKS,
+        @ActionHelp("List the reported responses, by donor.")
+        REPORTS;
 
         boolean takes(String option) {
-            return List.of(options.split(" ", -1)).contains(option);
+            return Actions.options(this).contains(option);
         }
 
         @Override
@@ -96,20 +135,10 @@ public final class PeopleCommand extends Subcommand {
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description =
-                    "list (the default), tier, suspend, reinstate, admit, delete, block, unblock, blocks or reports.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
-    @Parameters(
-            index = "1..*",
-            paramLabel = "WHAT",
-            description =
-                    "The accounts' names; block: an IP address or a network; unblock: a block's id.")
+    @Parameters(index = "1..*", paramLabel = "WHAT")
     private List<String> arguments = List.of();
 
     @Option(

@@ -5,6 +5,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.proto.TextFile;
@@ -33,9 +34,6 @@ import picocli.CommandLine.Parameters;
             OperatorOptions.AUTH_HELP,
             "Showing the policy needs no key. Changes take effect on every coordinator immediately. 'set' prints the settings that changed, or with --json all of them.",
             "",
-            "A limit of 0 means unlimited. A tier is created by its first setting and deleted with tiers.NAME=none.",
-            "A new ledger price applies only to later postings.",
-            ""
         },
         footer = {
             "",
@@ -51,7 +49,15 @@ import picocli.CommandLine.Parameters;
         })
 public final class PolicyCommand extends Subcommand {
     enum Action {
+        @ActionHelp("Show all settings, as NAME=VALUE.")
         SHOW,
+        @ActionHelp(
+                value = {
+                    "Change settings, atomically and in this order.",
+                    "A limit of 0 means unlimited. A tier is created by its first setting and deleted with tiers.NAME=none. A new ledger price applies only to later postings."
+                },
+                parameters = "[NAME=VALUE...]",
+                options = "--expect --file --reason")
         SET
     }
 
@@ -61,18 +67,10 @@ public final class PolicyCommand extends Subcommand {
     @Mixin private OperatorOptions operator = new OperatorOptions(reason::text);
     @Mixin private OutputOption output = new OutputOption();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "show",
-            description = "show, the default, or set.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "show")
     private Action action = Action.SHOW;
 
-    @Parameters(
-            index = "1..*",
-            paramLabel = "NAME=VALUE",
-            description = "set: the changes, applied atomically in this order.")
+    @Parameters(index = "1..*", paramLabel = "NAME=VALUE")
     private List<String> settings = List.of();
 
     @Option(

@@ -7,6 +7,7 @@ import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -36,10 +37,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Read or verify the pool's public record.",
             "",
-            "The record holds proposals, ballots, results, operators' actions and ledger postings. 'verify' checks its signatures, recounts every vote, checks that adopted proposals were carried out, and compares the policy and the ledger with it. It continues where its last run stopped, and checks that the earlier entries are unchanged. Exit code 1 means that it could not be verified.",
+            "The record holds proposals, ballots, results, operators' actions and ledger postings.",
             "",
-            "After a legitimate restore from a backup, 'accept' accepts the changes of history that 'verify' and this machine's worker have reported. The evidence stays in the data folder.",
-            ""
         },
         footer = {
             "",
@@ -51,16 +50,23 @@ import picocli.CommandLine.Parameters;
         })
 public final class RecordCommand extends Subcommand {
     enum Action {
+        @ActionHelp(value = "Show the newest entries.", options = "--before --limit --postings")
         LIST,
+        @ActionHelp(
+                value = {
+                    "Verify the record.",
+                    "It checks the signatures, recounts every vote, checks that adopted proposals were carried out, and compares the policy and the ledger with the record. It continues where its last run stopped, and checks that the earlier entries are unchanged. Exit code 1 means that it could not be verified."
+                },
+                options = "--full")
         VERIFY,
+        @ActionHelp({
+            "Accept a changed history.",
+            "After a legitimate restore from a backup, 'accept' accepts the changes of history that 'verify' and this machine's worker have reported. The evidence stays in the data folder."
+        })
         ACCEPT
     }
 
-    @Parameters(
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description = "list (the default), verify or accept.")
+    @Parameters(paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
     @Option(

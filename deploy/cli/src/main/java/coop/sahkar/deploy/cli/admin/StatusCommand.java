@@ -6,6 +6,7 @@ import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -45,6 +46,7 @@ import picocli.CommandLine.Mixin;
             "  sahkar status --json",
             "  watch sahkar status --coordinator pool.example:7311"
         })
+@CommonOptions("--coordinator --verbose --json")
 public final class StatusCommand extends Subcommand {
     private static final int TIMEOUT_SECONDS = 15;
 

@@ -4,6 +4,7 @@ import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.member.SignedBallots;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -47,29 +48,29 @@ import picocli.CommandLine.Parameters;
         })
 public final class VoteCommand extends Subcommand {
     enum Action {
+        @ActionHelp("List the open and the decided proposals.")
         LIST,
+        @ActionHelp(value = "Show one proposal, with its reason.", parameters = "ID")
         SHOW,
+        @ActionHelp(
+                value = "Propose new settings, or another change.",
+                parameters = "[NAME=VALUE...]",
+                options =
+                        "--reason --publish --replace --withdraw --admit --expel --appoint --recall --overturn --approve-key")
         PROPOSE,
+        @ActionHelp(value = "Vote for a proposal.", parameters = "ID")
         YES,
+        @ActionHelp(value = "Vote against a proposal.", parameters = "ID")
         NO
     }
 
     @Mixin private OperatorOptions member = OperatorOptions.ofMember();
     @Mixin private MotionOptions motions = new MotionOptions();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description = "list (the default), show, propose, yes or no.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
-    @Parameters(
-            index = "1..*",
-            paramLabel = "WHAT",
-            description =
-                    "propose: the new settings as NAME=VALUE, applied atomically; show, yes, no: the proposal's id.")
+    @Parameters(index = "1..*", paramLabel = "WHAT")
     private List<String> arguments = List.of();
 
     @Option(

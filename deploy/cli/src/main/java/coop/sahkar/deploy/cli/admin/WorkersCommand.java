@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.admin;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -26,9 +27,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "List workers and audits; exclude, readmit or forget a worker.",
             "",
-            "Other workers recompute layers of each worker's shards as witnesses, at most once per pool.audit_interval_millis (see 'sahkar policy'). A worker that fails its own self-test, or disagrees with two witnesses that agree, is quarantined: its layers move to other workers, it earns nothing, and its recent earnings are withheld. It returns once it passes checks. An operator's exclusion lasts until 'readmit', and also keeps out the account's new machines.",
-            "",
-            "A worker that has been offline for a day is forgotten automatically, unless a model is waiting for layers that only this worker holds. 'forget' also ends that wait.",
+            "Other workers recompute layers of each worker's shards as witnesses, at most once per pool.audit_interval_millis (see 'sahkar policy'). A worker that fails its own self-test, or disagrees with two witnesses that agree, is quarantined: its layers move to other workers, it earns nothing, and its recent earnings are withheld. It returns once it passes checks.",
             "",
             OperatorOptions.AUTH_HELP,
             "Listing needs no key.",
@@ -45,29 +44,38 @@ import picocli.CommandLine.Parameters;
         })
 public final class WorkersCommand extends Subcommand {
     enum Action {
+        @ActionHelp("List the workers, and the results of their audits.")
         LIST,
+        @ActionHelp(
+                value = {
+                    "Exclude a worker, by its machine's name or its id.",
+                    "The exclusion lasts until 'readmit', and also keeps out the account's new machines."
+                },
+                parameters = "WORKER",
+                options = "--reason")
         EXCLUDE,
+        @ActionHelp(
+                value = "End an exclusion or a quarantine.",
+                parameters = "WORKER",
+                options = "--reason")
         READMIT,
+        @ActionHelp(
+                value = {
+                    "Forget a worker that is gone for good.",
+                    "A worker that has been offline for a day is forgotten automatically, unless a model is waiting for layers that only this worker holds. 'forget' also ends that wait."
+                },
+                parameters = "WORKER",
+                options = "--reason")
         FORGET
     }
 
     @Mixin private OperatorOptions operator = new OperatorOptions(() -> this.reason);
     @Mixin private OutputOption output = new OutputOption();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description = "list (the default), exclude, readmit or forget.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
-    @Parameters(
-            index = "1",
-            paramLabel = "WORKER",
-            arity = "0..1",
-            defaultValue = "",
-            description = "exclude, readmit, forget: the machine's name, or the worker's id.")
+    @Parameters(index = "1", paramLabel = "WORKER", arity = "0..1", defaultValue = "")
     private String worker = "";
 
     @Option(

@@ -18,6 +18,7 @@ import coop.sahkar.deploy.cli.connect.PoolDataOptions;
 import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -57,6 +58,7 @@ import picocli.CommandLine.Option;
             ""
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
+@CommonOptions("--coordinator --speed-report --json")
 public final class DoctorCommand extends Subcommand {
     private static final int PROBE_TIMEOUT_MILLIS = 10_000;
 

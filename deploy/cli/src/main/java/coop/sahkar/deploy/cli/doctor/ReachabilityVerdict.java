@@ -32,7 +32,7 @@ record ReachabilityVerdict(boolean confirmed, String text) {
         if (tunnel && !responds) {
             return new ReachabilityVerdict(
                     false,
-                    "Friends cannot reach this pool: the tunnel at %s does not lead to it. Start the tunnel, and check its address and whether it sends the PROXY protocol (docs/home.md)."
+                    "Friends cannot reach this pool: the tunnel at %s does not lead to it. Start the tunnel, and check its address and whether it sends the PROXY protocol (docs/guides/home.md)."
                             .formatted(url));
         }
         long seconds = contact.path("seconds_since_contact").asLong(-1);
@@ -55,8 +55,8 @@ record ReachabilityVerdict(boolean confirmed, String text) {
         return new ReachabilityVerdict(
                 false,
                 isPrivate && (seconds < 0 || tunnel)
-                        ? "Friends can reach this pool only from the same network or VPN. For others, forward a port or start a tunnel, and give the pool that public address; docs/home.md has the steps."
-                        : "Not checked: whether friends can reach this pool, since %s. From another network, open %s/health; if that fails, check the forwarded port or the tunnel (docs/home.md)."
+                        ? "Friends can reach this pool only from the same network or VPN. For others, forward a port or start a tunnel, and give the pool that public address; docs/guides/home.md has the steps."
+                        : "Not checked: whether friends can reach this pool, since %s. From another network, open %s/health; if that fails, check the forwarded port or the tunnel (docs/guides/home.md)."
                                 .formatted(evidence, url));
     }
 }

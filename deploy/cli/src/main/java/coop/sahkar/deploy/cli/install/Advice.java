@@ -9,22 +9,12 @@ import coop.sahkar.donor.install.DonorInstallation;
 public enum Advice {
     FIRST_STEPS(
             """
-            To try it on this machine alone:
-              sahkar demo "What is a worker?"
-
-            To found a pool on this PC and invite others:
-              sahkar home MODEL.gguf
-            To run a pool, start each in its own terminal:
-              sahkar coordinator
-              sahkar worker
-              sahkar publish MODEL.gguf
-              sahkar chat\
+            Try it:         sahkar demo "What is a worker?"
+            Found a pool:   sahkar home MODEL.gguf\
             """,
             """
-            To lend this machine, check it, and use the pool:
-              sahkar worker
-              sahkar doctor
-              sahkar chat\
+            Lend this machine:   sahkar worker
+            Use the pool:        sahkar chat\
             """),
     START_COORDINATOR("start it ('sahkar coordinator')", "ask the pool's operator to start it"),
     ADD_COORDINATOR("sahkar coordinator join --help shows how", "the pool's operator can do that"),

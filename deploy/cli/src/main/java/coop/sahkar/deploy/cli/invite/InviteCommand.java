@@ -5,6 +5,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -50,27 +51,20 @@ public final class InviteCommand extends Subcommand {
     private static final String PATH = "/v1/invitations";
 
     enum Action {
+        @ActionHelp(value = "Print a new invitation link.", options = "--uses --days --role")
         CREATE,
+        @ActionHelp("List the invitations.")
         LIST,
+        @ActionHelp(value = "Revoke an invitation.", parameters = "ID")
         REVOKE
     }
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "create",
-            description = "create (the default), list or revoke.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "create")
     private Action action = Action.CREATE;
 
-    @Parameters(
-            index = "1",
-            paramLabel = "ID",
-            arity = "0..1",
-            defaultValue = "",
-            description = "revoke: the invitation's id, as shown by 'list'.")
+    @Parameters(index = "1", paramLabel = "ID", arity = "0..1", defaultValue = "")
     private String id = "";
 
     @Option(
@@ -138,7 +132,7 @@ public final class InviteCommand extends Subcommand {
             note(
                     "The link works only on the coordinator's machine. To invite others, "
                             + Advice.OPEN_LOCAL_POOL.text()
-                            + "; a server needs a public name (docs/found.md).");
+                            + "; a server needs a public name (docs/guides/public.md).");
         }
         if (link.startsWith("http:")) {
             note(

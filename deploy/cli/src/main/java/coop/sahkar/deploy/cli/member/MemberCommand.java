@@ -12,6 +12,7 @@ import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.YesOption;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.member.DeviceEnrolment.SignedIn;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
@@ -51,7 +52,7 @@ import tools.jackson.databind.JsonNode;
         description = {
             "Manage your account and signing keys, or list members.",
             "",
-            "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device adds others with a link. If every device is lost, your recovery code registers a new one at once. Without it, 'replace' takes seven days and is public, so that you can cancel a replacement that you did not ask for.",
+            "You sign ballots with a key that never leaves your device; 'sahkar join' creates it. A registered device adds others with a link. If every device is lost, your recovery code registers a new one at once. ",
             "",
             "A guest has no signing key, and can use public-name, apply, recovery-code, recover with --recovery-code, and delete-account.",
             ""
@@ -96,20 +97,60 @@ public final class MemberCommand extends Subcommand {
                     Action.CANCEL_APPLICATION);
 
     enum Action {
+        @ActionHelp("Show your account, your vote and your devices.")
         SHOW,
+        @ActionHelp("List the members, operators and candidates.")
         LIST,
+        @ActionHelp({
+            "Create a signing key on this machine.",
+            "From then on, only your signed ballots count. If another device is registered, approve this one there with the code that is printed."
+        })
         REGISTER,
+        @ActionHelp({
+            "Print a link and a QR code that add a device.",
+            "The link adds one device within 15 minutes."
+        })
         LINK,
+        @ActionHelp({
+            "Create or replace your recovery code.",
+            "Anyone who has the code can act as you."
+        })
         RECOVERY_CODE,
+        @ActionHelp(
+                value = "Approve another device by the code that it shows.",
+                parameters = "CODE")
         ADD_DEVICE,
+        @ActionHelp(value = "Remove a device, and sign it out.", parameters = "ID")
         REMOVE_DEVICE,
+        @ActionHelp(
+                value = {
+                    "Get a new API key, if yours is lost or revoked.",
+                    "It needs this machine's signing key, or your recovery code. Name the account if this machine signs for several."
+                },
+                parameters = "[ACCOUNT]",
+                options = "--recovery-code")
         RECOVER,
+        @ActionHelp({
+            "Replace all your signing keys.",
+            "Use it if every device and the recovery code are lost. It takes seven days and is public, so that you can cancel a replacement that you did not ask for."
+        })
         REPLACE,
+        @ActionHelp("Cancel a pending replacement of your keys.")
         CANCEL_REPLACEMENT,
+        @ActionHelp("Claim this machine and its unowned credits.")
         CLAIM,
+        @ActionHelp(value = "Set the name beside your credits, or 'off'.", parameters = "NAME")
         PUBLIC_NAME,
+        @ActionHelp(
+                value = {
+                    "Apply for membership, as a guest who lends.",
+                    "The members read TEXT. The application lapses after 30 days."
+                },
+                parameters = "TEXT")
         APPLY,
+        @ActionHelp("Withdraw your application.")
         CANCEL_APPLICATION,
+        @ActionHelp(value = "Delete your guest account, keys and machines.", options = "--yes")
         DELETE_ACCOUNT;
 
         @Override
@@ -123,20 +164,10 @@ public final class MemberCommand extends Subcommand {
 
     @Mixin private YesOption yes = new YesOption();
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "show",
-            description =
-                    "show (the default), list, register, link, recovery-code, add-device, remove-device, recover, replace, cancel-replacement, claim, public-name, apply, cancel-application or delete-account.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "show")
     private Action action = Action.SHOW;
 
-    @Parameters(
-            index = "1..*",
-            paramLabel = "WHAT",
-            description =
-                    "add-device: the code that the new device shows; remove-device: a device's id; recover: your account's name, if this machine signs for several; public-name: the name; apply: what the members read.")
+    @Parameters(index = "1..*", paramLabel = "WHAT")
     private List<String> arguments = List.of();
 
     @Option(

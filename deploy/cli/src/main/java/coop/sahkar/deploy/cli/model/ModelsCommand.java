@@ -11,6 +11,7 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.cli.admin.StatusReport;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.ReasonOption;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -68,16 +69,6 @@ import picocli.CommandLine.Parameters;
             "",
             "A pool may offer more models than fit at once. A request loads its model, and idle models give way, least recently used first. A pinned model stays loaded.",
             "",
-            "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once, and so is one that a home pool is still adding. The other versions of its name go with it. Every machine then deletes its layers, but never a publisher's own file.",
-            "",
-            "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own.",
-            "",
-            "A model's own context length replaces the policy setting pool.max_session_positions for it. To raise it, workers with enough memory reload the model with larger KV caches.",
-            "",
-            "A model's defaults apply to the parameters that a request omits, in every API. A new model has the sampling values of its file. An operator can set temperature, top_k, top_p, min_p, typical_p, repetition_penalty, frequency_penalty, presence_penalty, penalty_window, xtc_probability, xtc_threshold, samplers, reasoning_budget and enable_thinking (on or off); NAME=default removes such a value.",
-            "",
-            "A coordinator keeps its copy of a model that the pool has forgotten, as after a restore. On its machine, the list shows such copies; 'sahkar publish' adopts one, and discard deletes it.",
-            "",
             OperatorOptions.AUTH_HELP,
             "Listing needs no key, and shows why a model is not ready.",
             ""
@@ -106,47 +97,83 @@ public final class ModelsCommand extends Subcommand {
     private static final int LIST_FITS_TIMEOUT_SECONDS = 15;
 
     enum Action {
+        @ActionHelp("List the models, and why one is not ready.")
         LIST,
-        DISK,
-        RM,
-        REMOVE,
-        WITHDRAW,
-        KEEP,
-        DRAFT,
-        CONTEXT,
-        DEFAULTS,
-        PIN,
-        UNPIN,
+        @ActionHelp(
+                value = {
+                    "Show which models would fit, and how fast.",
+                    "MODEL is a well-known or published model, or a file or a hub model as for 'sahkar publish'; only its header is read. CONTEXT is a context length, such as 32k."
+                },
+                parameters = "[MODEL] [CONTEXT]")
         FIT,
-        DISCARD
+        @ActionHelp("Show each model's disk space on each machine.")
+        DISK,
+        @ActionHelp(value = "Keep a model loaded.", parameters = "MODEL", options = "--reason")
+        PIN,
+        @ActionHelp(
+                value = "Let an idle model give way to others again.",
+                parameters = "MODEL",
+                options = "--reason")
+        UNPIN,
+        @ActionHelp(
+                value = {
+                    "Remove a model, with notice to its users.",
+                    "A home pool removes a model at once. Elsewhere it is withdrawn with advance notice: until the deadline, model lists and responses warn its users; after it, new requests are rejected and running ones get ten minutes to finish. The policy setting pool.withdrawal_notice_seconds is the minimum notice. A model that has never run is removed at once, and so is one that a home pool is still adding. The other versions of its name go with it. Every machine then deletes its layers, but never a publisher's own file."
+                },
+                parameters = "MODEL",
+                options = "--notice --reason",
+                aliases = {"withdraw", "remove"})
+        RM,
+        @ActionHelp(
+                value = "Cancel a model's withdrawal.",
+                parameters = "MODEL",
+                options = "--reason")
+        KEEP,
+        @ActionHelp(
+                value = {
+                    "Set a draft model for speculative decoding.",
+                    "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own."
+                },
+                parameters = "MODEL [DRAFT-MODEL]",
+                options = "--none --reason")
+        DRAFT,
+        @ActionHelp(
+                value = {
+                    "Set a model's context length, such as 32k.",
+                    "A model's own context length replaces the policy setting pool.max_session_positions for it. To raise it, workers with enough memory reload the model with larger KV caches."
+                },
+                parameters = "MODEL [TOKENS]",
+                options = "--none --reason")
+        CONTEXT,
+        @ActionHelp(
+                value = {
+                    "Show or set a model's sampling defaults.",
+                    "A model's defaults apply to the parameters that a request omits, in every API. A new model has the sampling values of its file. An operator can set temperature, top_k, top_p, min_p, typical_p, repetition_penalty, frequency_penalty, presence_penalty, penalty_window, xtc_probability, xtc_threshold, samplers, reasoning_budget and enable_thinking (on or off); NAME=default removes such a value."
+                },
+                parameters = "MODEL [NAME=VALUE...]",
+                options = "--file --none --reason")
+        DEFAULTS,
+        @ActionHelp(
+                value = {
+                    "Delete a coordinator's copy of a forgotten model.",
+                    "A coordinator keeps its copy of a model that the pool has forgotten, as after a restore. On its machine, the list shows such copies; 'sahkar publish' adopts one, and discard deletes it."
+                },
+                parameters = "MODEL")
+        DISCARD,
+        REMOVE,
+        WITHDRAW
     }
 
     @Mixin private ReasonOption reason = new ReasonOption();
     @Mixin private OperatorOptions operator = new OperatorOptions(reason::text);
 
-    @Parameters(
-            index = "0",
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description =
-                    "list (the default), fit, disk, pin, unpin, rm (or withdraw), keep, draft, context, defaults or discard.")
+    @Parameters(index = "0", paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
-    @Parameters(
-            index = "1",
-            paramLabel = "MODEL",
-            arity = "0..1",
-            defaultValue = "",
-            description =
-                    "The model's name, or its id. fit: also a file or a hub model, as for 'sahkar publish'; default: well-known models.")
+    @Parameters(index = "1", paramLabel = "MODEL", arity = "0..1", defaultValue = "")
     private String model = "";
 
-    @Parameters(
-            index = "2..*",
-            paramLabel = "VALUE",
-            description =
-                    "draft: the draft model's name or id. context and fit: the context length, such as 32768 or 32k. defaults: any number of NAME=VALUE.")
+    @Parameters(index = "2..*", paramLabel = "VALUE")
     private List<String> values = List.of();
 
     @Option(
@@ -165,7 +192,7 @@ public final class ModelsCommand extends Subcommand {
             paramLabel = "TIME",
             converter = TimeSpan.Converter.class,
             description =
-                    "withdraw: time until the withdrawal, such as 12h or 30d. Default: the policy's minimum notice.")
+                    "rm: time until the withdrawal, such as 12h or 30d. Default: the policy's minimum notice.")
     private @Nullable TimeSpan delay;
 
     @Mixin private OutputOption output = new OutputOption();

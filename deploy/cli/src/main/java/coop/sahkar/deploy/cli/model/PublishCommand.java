@@ -9,6 +9,7 @@ import coop.sahkar.deploy.cli.connect.ExposeOption;
 import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.connect.ListenOptions;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -66,6 +67,7 @@ import picocli.CommandLine.Parameters;
             "Next steps: 'sahkar models' lists the model, and 'sahkar chat' chats with it.",
             "Publishing the same file again updates its sources and repairs damaged copies; --chat-template, --url and --min-stages keep their values unless given."
         })
+@CommonOptions("--name --replace --min-stages --keep-serving")
 public final class PublishCommand extends Subcommand {
 
     @Mixin private PoolOptions pool = new PoolOptions();

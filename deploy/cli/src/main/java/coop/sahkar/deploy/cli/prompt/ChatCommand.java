@@ -10,6 +10,7 @@ import coop.sahkar.deploy.chat.Conversation;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.member.MemberNotices;
 import coop.sahkar.deploy.cli.member.PoolWarnings;
 import coop.sahkar.deploy.cli.model.ModelOption;
@@ -48,6 +49,7 @@ import picocli.CommandLine.Parameters;
             "In a chat: /help lists the commands, a trailing \\ continues the input on the next line,",
             "Ctrl-C stops a reply, and Ctrl-D exits (as does Ctrl-C twice at the prompt)."
         })
+@CommonOptions("--model --system --image --temperature --max-tokens --reasoning --served-by")
 public final class ChatCommand extends Subcommand {
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
     @Mixin private ApiKeyOption key = new ApiKeyOption();

@@ -9,6 +9,7 @@ import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.cli.connect.ApiKeyOption;
 import coop.sahkar.deploy.cli.connect.MemberAccess;
 import coop.sahkar.deploy.cli.connect.PoolDataOptions;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.model.ModelOption;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.StdinPrompt;
@@ -40,6 +41,7 @@ import picocli.CommandLine.Parameters;
             "  cat story.txt | sahkar complete --max-tokens 200 >> story.txt",
             "  sahkar complete --json --stop . \"A worker is\" | jq -r .text"
         })
+@CommonOptions("--model --temperature --max-tokens --stop --json")
 public final class CompleteCommand extends Subcommand {
     @Mixin private PoolDataOptions pool = new PoolDataOptions();
     @Mixin private ApiKeyOption key = new ApiKeyOption();

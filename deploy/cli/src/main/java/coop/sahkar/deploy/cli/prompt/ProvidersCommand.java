@@ -6,6 +6,7 @@ import coop.sahkar.client.catalog.Catalog;
 import coop.sahkar.client.catalog.Fact;
 import coop.sahkar.client.catalog.FreeProvider;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -36,16 +37,13 @@ import picocli.CommandLine.Parameters;
         })
 public final class ProvidersCommand extends Subcommand {
     enum Action {
+        @ActionHelp("List the providers and their limits.")
         LIST,
+        @ActionHelp("Test each provider whose key is in the environment.")
         CHECK
     }
 
-    @Parameters(
-            paramLabel = "ACTION",
-            arity = "0..1",
-            defaultValue = "list",
-            description =
-                    "list (the default), or check: test each provider whose key is set in the environment.")
+    @Parameters(paramLabel = "ACTION", arity = "0..1", defaultValue = "list")
     private Action action = Action.LIST;
 
     @Mixin private OutputOption output = new OutputOption();

@@ -7,6 +7,7 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.base.process.XdgFolders;
+import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.install.Advice;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
@@ -56,8 +57,15 @@ public final class ServiceCommand extends Subcommand {
     private static final int STOP_GRACE_SECONDS = 60;
 
     enum Action {
+        @ActionHelp(
+                value = "Install and start the service of a command.",
+                parameters = "COMMAND [ITS OPTIONS]")
         INSTALL,
+        @ActionHelp(
+                value = "Show the service's status and recent log lines.",
+                parameters = "COMMAND")
         SHOW,
+        @ActionHelp(value = "Drain, stop and uninstall the service.", parameters = "COMMAND")
         REMOVE
     }
 
@@ -68,19 +76,13 @@ public final class ServiceCommand extends Subcommand {
             description = "Use a user service instead of a system service, even as root.")
     private boolean user;
 
-    @Parameters(index = "0", paramLabel = "ACTION", description = "install, show or remove.")
+    @Parameters(index = "0", paramLabel = "ACTION")
     private Action action = Action.SHOW;
 
-    @Parameters(
-            index = "1",
-            paramLabel = "COMMAND",
-            description = "The command that the service runs.")
+    @Parameters(index = "1", paramLabel = "COMMAND")
     private String command = "";
 
-    @Parameters(
-            index = "2..*",
-            paramLabel = "OPTIONS",
-            description = "install: options for COMMAND.")
+    @Parameters(index = "2..*", paramLabel = "OPTIONS")
     private List<String> options = List.of();
 
     /** Sets the description, which names only the commands that this copy of Sahkar has. */

@@ -41,7 +41,7 @@ import picocli.CommandLine.TypeConversionException;
  */
 public final class Settings implements IDefaultValueProvider {
     private static final String PREFIX = "SAHKAR_";
-    private static final Set<String> NOT_SETTINGS = Set.of("help", "version", "config");
+    private static final Set<String> NOT_SETTINGS = Set.of("help", "help-all", "version", "config");
 
     /** A quoted value with an optional trailing comment. */
     private static final Pattern QUOTED = Pattern.compile("([\"'])([^\"']*)\\1(?:\\s+#.*)?");

@@ -18,9 +18,13 @@ public abstract class Subcommand implements Callable<Integer> {
     @Option(
             names = {"-h", "--help"},
             usageHelp = true,
-            description = "Show this help and exit.")
+            description = "Show the common options.")
     @SuppressWarnings("UnusedVariable") // Read by picocli.
     private boolean help;
+
+    @Option(names = "--help-all", help = true, description = "Show all options.")
+    @SuppressWarnings("UnusedVariable") // Read by picocli.
+    private boolean fullHelp;
 
     @Option(
             names = "--config",
@@ -48,6 +52,11 @@ public abstract class Subcommand implements Callable<Integer> {
     /** The whole command line, as it was typed. */
     protected List<String> arguments() {
         return spec.commandLine().getParseResult().originalArgs();
+    }
+
+    /** The {@code sahkar} command itself. */
+    protected CommandSpec rootCommand() {
+        return spec.root();
     }
 
     /** The stream for results (stdout). */

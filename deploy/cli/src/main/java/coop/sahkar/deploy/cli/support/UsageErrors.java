@@ -139,7 +139,7 @@ public final class UsageErrors {
 
     /** Lists the values of a positional enum argument, such as {@code list, create or revoke}. */
     private static Optional<String> actions(ArgSpec argument) {
-        if (!argument.isPositional() || !argument.type().isEnum()) {
+        if (!argument.paramLabel().equals("ACTION") || !argument.type().isEnum()) {
             return Optional.empty();
         }
         List<String> all =

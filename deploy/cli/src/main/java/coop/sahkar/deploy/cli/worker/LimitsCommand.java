@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.worker;
 
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -34,6 +35,7 @@ import picocli.CommandLine.Mixin;
             "",
             "Next steps: 'sahkar pause' pauses the worker now."
         })
+@CommonOptions("--memory --vram --threads --disk --upload --hours --when-idle --models --name")
 public final class LimitsCommand extends Subcommand {
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private LimitOptions limits = new LimitOptions();

@@ -17,6 +17,7 @@ import coop.sahkar.deploy.cli.connect.PoolLocator;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.install.BackendOffer;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
@@ -90,6 +91,7 @@ import picocli.CommandLine.Option;
             "Next steps: 'sahkar status' lists the worker; 'sahkar publish FILE.gguf' gives",
             "it a model to serve."
         })
+@CommonOptions("--join --memory --vram --gpu --hours --name")
 public final class WorkerCommand extends Subcommand {
     private static final int POLL_MILLIS = 500;
     private static final int OWN_TOKEN_MINUTES = 10;

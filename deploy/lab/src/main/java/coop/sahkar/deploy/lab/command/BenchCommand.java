@@ -5,6 +5,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.model.ModelFile;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -93,6 +94,7 @@ import picocli.CommandLine.Option;
             "",
             "Keep the machine otherwise idle, with one core per worker thread."
         })
+@CommonOptions("--model --stages --prompt --tokens --sessions --json")
 final class BenchCommand extends Subcommand {
     private static final String BUNDLED = "bundled";
     private static final String BUNDLED_FILE = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";

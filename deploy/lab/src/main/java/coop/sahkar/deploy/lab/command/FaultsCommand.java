@@ -3,6 +3,7 @@ package coop.sahkar.deploy.lab.command;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.model.ModelFile;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.ResourceScope;
@@ -68,6 +69,7 @@ import picocli.CommandLine.Option;
             "",
             "Keep the machine otherwise idle."
         })
+@CommonOptions("--count --drain --coordinators --model --json")
 final class FaultsCommand extends Subcommand {
     private static final String BUNDLED = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";
     private static final int STAGES = 3;

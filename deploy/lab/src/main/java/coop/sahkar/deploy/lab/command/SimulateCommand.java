@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.command;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.lab.simulate.FaultyDonorSimulation;
 import coop.sahkar.deploy.lab.simulate.PublicWeek;
@@ -47,6 +48,7 @@ import picocli.CommandLine.Option;
             "  sahkar simulate --week --workers 40 --seeds 1",
             "  sahkar simulate --workers 10000 --models 100 --hours 1"
         })
+@CommonOptions("--seeds --workers --models --hours --trace")
 final class SimulateCommand extends Subcommand {
     private static final Pattern SEEDS = Pattern.compile("(-?\\d{1,18})(?:\\.\\.(-?\\d{1,18}))?");
     private static final double MAX_HOURS = 1000;

@@ -11,6 +11,7 @@ import coop.sahkar.deploy.cli.connect.ClusterOptions;
 import coop.sahkar.deploy.cli.connect.CoordinatorAddressParser;
 import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
@@ -67,9 +68,10 @@ import picocli.CommandLine.Parameters;
             "  sahkar coordinator join 192.168.1.10:7311 --join token --listen 192.168.1.11:7311 --raft-listen 192.168.1.11:7312",
             "  sahkar coordinator status -c 192.168.1.10:7311",
             "",
-            "Next steps: 'sahkar worker' lends this machine's memory, 'sahkar publish FILE.gguf'",
+            "Next steps: 'sahkar worker' lends this machine's memory, 'sahkar publish FILE'",
             "adds a model, and any OpenAI client can use http://127.0.0.1:7311/v1."
         })
+@CommonOptions("--public --listen --webhook")
 public final class CoordinatorCommand extends Subcommand {
     private static final String DEFAULT_ID = "coordinator";
 
@@ -100,6 +102,7 @@ public final class CoordinatorCommand extends Subcommand {
                 "",
                 "Next steps: 'sahkar identity token' admits workers, coordinators and publishers. To restart this coordinator, omit 'init'."
             })
+    @CommonOptions("--public --open --name --listen --raft-listen")
     static final class Init extends Subcommand {
         @Mixin private CoordinatorRunner runner = new CoordinatorRunner();
 
@@ -147,6 +150,7 @@ public final class CoordinatorCommand extends Subcommand {
                 "",
                 "Next steps: 'sahkar coordinator status'. To restart this coordinator, omit 'join HOST:PORT'."
             })
+    @CommonOptions("--join --public --advertise --raft-listen")
     static final class Join extends Subcommand {
         private static final int ID_SUFFIX_BYTES = 3;
 

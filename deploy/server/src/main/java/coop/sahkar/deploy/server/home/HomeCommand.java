@@ -13,6 +13,7 @@ import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
+import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.install.BackendOffer;
 import coop.sahkar.deploy.cli.model.ModelLocator;
 import coop.sahkar.deploy.cli.restart.WorkerWatchdog;
@@ -55,7 +56,7 @@ import picocli.CommandLine.TypeConversionException;
             "Run a pool on this PC, lend the PC, and print an invitation.", "",
             "The first start founds the pool, or converts that of 'sahkar coordinator' with its models, and creates your operator account. The pool then requires API keys. Other computers in this network reach it at this PC's address, and find it again when that changes.",
                     "",
-            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/home.md has the steps. All options are remembered, and so is a model that is not complete yet. Ctrl-C stops the pool.",
+            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/guides/home.md has the steps. All options are remembered, and so is a model that is not complete yet. Ctrl-C stops the pool.",
                     ""
         },
         footer = {
@@ -69,6 +70,7 @@ import picocli.CommandLine.TypeConversionException;
             "",
             "Next steps: 'sahkar doctor' says whether friends can reach the pool."
         })
+@CommonOptions("--memory --public --tunnel --no-worker")
 public final class HomeCommand extends Subcommand {
     private static final long TICK_MILLIS = 1_000;
 

@@ -1,38 +1,40 @@
-package coop.sahkar.deploy.cli;
+package coop.sahkar.deploy.cli.help;
 
+import coop.sahkar.base.process.WindowsProcess;
 import java.util.Arrays;
-import java.util.Comparator;
 import java.util.List;
+import picocli.CommandLine;
 import picocli.CommandLine.Help;
 import picocli.CommandLine.Help.Ansi.Text;
 import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * Help that lists and sorts an option by its first declared name, the preferred one. By default,
- * picocli uses the shortest name, which is usually the legacy alias.
+ * Help that lists an option by its first declared name, the preferred one. By default, picocli uses
+ * the shortest name, which is usually the legacy alias.
  */
-final class PreferredNamesHelp extends Help {
+public final class PreferredNamesHelp extends Help {
     /** The column of the long names in a row of picocli's option table. */
     private static final int LONG_NAMES_COLUMN = 3;
 
-    PreferredNamesHelp(CommandSpec command, ColorScheme colors) {
+    private static final int MAX_OPTION_COLUMNS = 32;
+
+    private PreferredNamesHelp(CommandSpec command, ColorScheme colors) {
         super(command, colors);
+    }
+
+    /** Sets the layout of the help of a command and its subcommands. */
+    public static void configure(CommandLine command) {
+        command.setHelpFactory(PreferredNamesHelp::new);
+        command.setUsageHelpAutoWidth(!WindowsProcess.IS_WINDOWS); // There it would start cmd.exe.
+        command.setUsageHelpLongOptionsMaxWidth(MAX_OPTION_COLUMNS);
     }
 
     /** Prints {@code [OPTIONS]}, because picocli's detailed synopsis uses the shortest names. */
     @Override
     public String synopsis(int headingLength) {
-        return abbreviatedSynopsis();
-    }
-
-    @Override
-    public Comparator<OptionSpec> createDefaultOptionSort() {
-        return commandSpec().usageMessage().sortOptions()
-                ? Comparator.comparing(
-                        option -> option.names()[0].replaceFirst("^-+", ""),
-                        String.CASE_INSENSITIVE_ORDER)
-                : super.createDefaultOptionSort();
+        return commandSpec().usageMessage().customSynopsis().length > 0
+                ? customSynopsis()
+                : abbreviatedSynopsis();
     }
 
     @Override
