@@ -48,7 +48,7 @@ jobs:
           apt-get install -y -qq python3-pip
       - run: ${{ matrix.command }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: logs-${{ strategy.job-index }}
           path: |

@@ -77,7 +77,7 @@ bring() { # for the system $1 the package $2 of version $3 and integrity $4
         without "$1" "npm cannot fetch $2@$3 ($(npm_error "$scratch/said")); npm_config_registry can name a mirror"
         return
     fi
-    if [ "$4" != - ] && [ "$(integrity "$scratch"/*.tgz)" != "$4" ]; then
+    if [ "$(integrity "$scratch"/*.tgz)" != "$4" ]; then
         without "$1" "$2@$3 has the wrong checksum and was discarded"
         rm -f "$scratch"/*.tgz
         return

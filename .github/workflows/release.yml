@@ -1,5 +1,5 @@
-# Builds the release archives, and tries them on real machines with llama.cpp's real release archives.
-name: platforms
+# Builds a release, publishes it for a tag, and tries it on real machines with llama.cpp's real release archives.
+name: release
 
 on:
   workflow_dispatch:
@@ -21,14 +21,29 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: "25" }
-      - run: ./mvnw -B -ntp package -DskipTests -Dsahkar.natives=all -Dsahkar.debCompression=xz
-      - uses: actions/upload-artifact@v4
+      - run: deploy/release ${TAG:+--tag "$TAG"} "$RUNNER_TEMP/release"
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
+      - uses: actions/upload-artifact@v6
         with:
           name: release
-          path: |
-            deploy/target/sahkar-*.tar.gz
-            deploy/target/sahkar_*.deb
+          path: ${{ runner.temp }}/release
           if-no-files-found: error
+
+  # It does not wait for the other platforms: a hosted Mac's virtual GPU may fail their checks.
+  publish:
+    if: github.ref_type == 'tag'
+    needs: [build, digests]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with: { name: release }
+      - run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --notes "See docs/install.md and docs/upgrade.md." ./*
+        env:
+          GH_TOKEN: ${{ github.token }}
 
   digests:
     runs-on: ubuntu-24.04
@@ -55,11 +70,11 @@ jobs:
     steps:
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: "25" }
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with: { name: release }
       - name: Install CUDA, and check that it lacks only NVIDIA's driver
         run: |
-          mkdir pool && tar -xzf sahkar-*.tar.gz --strip-components=1 -C pool
+          mkdir pool && tar -xzf sahkar-*[0-9].tar.gz --strip-components=1 -C pool
           pool/bin/sahkar llama --backend ${{ matrix.backend }}
           release=$PWD/pool/llama/$(cat pool/llama/current)
           # A worker has loaded libggml-base before it loads a backend.
@@ -79,11 +94,11 @@ jobs:
     steps:
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: "25" }
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with: { name: release }
       - name: Found a pool
         run: |
-          mkdir pool && tar -xzf sahkar-*.tar.gz --strip-components=1 -C pool
+          mkdir pool && tar -xzf sahkar-*[0-9].tar.gz --strip-components=1 -C pool
           "$SAHKAR" coordinator init --listen 127.0.0.1:7311 --data founder >coordinator.log 2>&1 &
           curl -fsSk --retry 60 --retry-delay 2 --retry-all-errors -o installer.json https://127.0.0.1:7311/v1/installer
           token=$("$SAHKAR" identity token --data founder | tr -d '\r')
