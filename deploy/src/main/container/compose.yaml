@@ -8,7 +8,7 @@
 #
 # What the containers say to each other is neither encrypted nor authenticated. It stays on a network that only they are
 # on; of it, this machine alone sees the gateways, at 127.0.0.1. For workers on other machines do not publish more ports,
-# but found a co-operative with certificates: "Between machines" in docs/containers.md says how.
+# but found a co-operative with certificates: "Multiple machines" in docs/containers.md says how.
 
 x-node: &node
   image: sahkar

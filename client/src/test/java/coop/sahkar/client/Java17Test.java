@@ -147,10 +147,10 @@ class Java17Test {
         }
     }
 
-    /** The Java code blocks of docs/java.md that name this test. */
+    /** The Java code blocks of docs/guides/java.md that name this test. */
     private static List<String> examples() throws IOException {
         return Pattern.compile("<!-- run by Java17Test -->\\n```java\\n(.*?)```", Pattern.DOTALL)
-                .matcher(Files.readString(Path.of("..", "docs", "java.md")))
+                .matcher(Files.readString(Path.of("..", "docs", "guides", "java.md")))
                 .results()
                 .map(found -> found.group(1))
                 .toList();

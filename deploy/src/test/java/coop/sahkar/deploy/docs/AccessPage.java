@@ -6,7 +6,7 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Generates the tables of {@code docs/access.md} from the {@link AccessTable}. */
+/** Generates the tables of {@code docs/internals/access.md} from the {@link AccessTable}. */
 final class AccessPage {
     private static final String HEADER =
             """

@@ -54,6 +54,7 @@ class DocumentationTest {
                     "--server",
                     "--add-host",
                     "--build-arg",
+                    "--cacert",
                     "--download-java",
                     "--no-start",
                     "--now",
@@ -65,7 +66,7 @@ class DocumentationTest {
 
     /** Matches command lines of other programs. */
     private static final Pattern OTHER_PROGRAM =
-            Pattern.compile("(curl|docker|promtool|cp|claude|lm_eval|\\.ci/\\w+) .*");
+            Pattern.compile("(curl|docker|sha256sum|promtool|cp|claude|lm_eval|\\.ci/\\w+) .*");
 
     /** Types of the JDK and Jackson that the documentation mentions. */
     private static final Set<String> FOREIGN_TYPES =
@@ -90,7 +91,7 @@ class DocumentationTest {
     private static final String GENERATED = "<!-- written by DocumentationTest -->\n";
 
     /** It lists every route, but describes none. */
-    private static final String ACCESS_PAGE = "docs/access.md";
+    private static final String ACCESS_PAGE = "docs/internals/access.md";
 
     private static final String UPGRADE_PAGE = "docs/upgrade.md";
 
@@ -137,12 +138,11 @@ class DocumentationTest {
                 .isEmpty();
     }
 
-    /** The threat model is exempt, because it cites the test of each defence. */
     @Test
     void userPagesNameNoTestClasses() {
         List<String> named = new ArrayList<>();
         for (Page page : pages) {
-            if (page.isForUsers() && !page.file().endsWith("docs/security.md")) {
+            if (page.isForUsers()) {
                 TEST_CLASS
                         .matcher(page.visibleText())
                         .results()

@@ -17,7 +17,8 @@ public record Example(Path page, String marker, String language, String text) {
     private static final Pattern WORD =
             Pattern.compile("#.*|[|;]|&&|[<>]+ *\\S+|(?:\"[^\"]*\"|'[^']*'|[^\\s\"'|;<>])+");
     private static final Pattern SAHKAR = Pattern.compile("(?:\\./|bin/)?sahkar");
-    private static final Pattern PLAIN_COMMAND = Pattern.compile("\\./sahkar [^|<>;&#]*(#.*)?");
+    private static final Pattern PLAIN_COMMAND =
+            Pattern.compile("(?:\\./)?sahkar [^|<>;&#]*(#.*)?");
     private static final Pattern SEPARATOR = Pattern.compile("[|;]|&&");
     private static final Pattern IN_CONTAINER = Pattern.compile("run|exec");
 

@@ -13,7 +13,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 
 /**
- * Builds the client compatibility table of {@code docs/clients.md}. If the npm clients were not
+ * Builds the client compatibility table of {@code docs/tested.md}. If the npm clients were not
  * tested, their existing columns are preserved.
  */
 final class ClientTable {

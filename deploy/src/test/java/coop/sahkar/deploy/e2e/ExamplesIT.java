@@ -58,7 +58,8 @@ class ExamplesIT extends WithPool {
     @MethodSource("examples")
     void runs(Example example, @TempDir Path folder) throws Exception {
         Example localized =
-                example.with("127.0.0.1:7311", pool().address())
+                example.with("https://pool.example.org", "http://127.0.0.1:7311")
+                        .with("127.0.0.1:7311", pool().address())
                         .with("key-0f3a6c1d2b4e5f60", key)
                         .with("old-model", pool().model())
                         .with("(?=(?:books|ledger)\\.csv|pool\\.backup)", folder + "/");
@@ -85,6 +86,7 @@ class ExamplesIT extends WithPool {
         Path output = folder.resolve("output.txt");
         ProcessBuilder shell = new Distribution(folder).command(List.of());
         shell.environment().putAll(environment);
+        shell.environment().merge("PATH", ":" + folder, String::concat);
         Process process =
                 shell.command("bash", "-e", "-o", "pipefail", "-c", text)
                         .directory(folder.toFile())

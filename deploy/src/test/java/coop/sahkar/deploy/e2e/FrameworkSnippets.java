@@ -14,8 +14,8 @@ import java.util.List;
 import javax.tools.ToolProvider;
 
 /**
- * Builds the Spring AI and LangChain4j snippets of {@code docs/java.md} with the dependencies that
- * it lists, and runs them against a pool. Only the pool's address is replaced.
+ * Builds the Spring AI and LangChain4j snippets of {@code docs/guides/java.md} with the
+ * dependencies that it lists, and runs them against a pool. Only the pool's address is replaced.
  */
 final class FrameworkSnippets {
     private static final String POM =

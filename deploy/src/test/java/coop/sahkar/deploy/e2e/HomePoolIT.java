@@ -20,9 +20,7 @@ import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/**
- * Pools without a server, as docs/found.md and docs/home.md describe them, with default timeouts.
- */
+/** Pools without a server, as docs/guides/home.md describes them, with default timeouts. */
 @SystemStage
 class HomePoolIT {
     private static final String LINK = "https://\\S+/invite#[\\w.-]+";

@@ -8,7 +8,6 @@ import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
 import coop.sahkar.deploy.e2e.TestInternet.Machine;
 import coop.sahkar.deploy.server.demo.Distribution;
-import coop.sahkar.testing.OpenSsl;
 import coop.sahkar.testing.Pebble;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -36,7 +35,6 @@ import org.junit.jupiter.api.io.TempDir;
 class OnboardingIT {
     private static final String POOL = "pool.test";
     private static final String ORIGIN = "https://" + POOL;
-    private static final String CA = "ca.test";
     private static final String QUESTION = "What is the capital of France?";
     private static final String LINK = "https://\\S+/invite#[\\w.-]+";
     private static final String SERVING = "Serving \\S+ layers (.+)\\n";
@@ -151,13 +149,12 @@ class OnboardingIT {
 
     private void foundAndJoin(TestInternet internet, Path model) throws Exception {
         Machine server = internet.addServer("server", POOL, 443);
-        Machine ca = internet.addServer("ca", CA, 443);
         Machine asha = internet.addHome("asha");
         Machine bela = internet.addHome("bela");
         Machine chen = internet.addHome("chen");
         Machine dara = internet.addHome("dara");
         Path roots = internet.trustedRoots();
-        startPebble(ca, roots);
+        Path caCertificate = internet.addAcmeCa();
 
         Node coordinator =
                 server.sahkar(
@@ -166,9 +163,9 @@ class OnboardingIT {
                         "--public",
                         POOL,
                         "--acme-directory",
-                        "https://" + CA + "/dir",
+                        TestInternet.ACME_DIRECTORY,
                         "--acme-ca",
-                        ca.home().resolve("api.pem"));
+                        caCertificate);
         String founderLink = awaitOutput(coordinator, LINK).group();
         Node publisher = server.sahkar("publish", model);
         awaitOutput(coordinator, "new certificate for " + POOL);
@@ -190,28 +187,6 @@ class OnboardingIT {
         ApiAccess access = signUp(dara, roots, links.get(2), OnboardingIT::chat);
         assertThat(access.baseUrl()).isEqualTo(ORIGIN + "/v1");
         assertThat(askWithSdk(dara, roots, access)).contains("Paris");
-    }
-
-    /** Starts the CA, which validates challenges on port 443, and saves its root certificate. */
-    private static void startPebble(Machine ca, Path roots) throws Exception {
-        OpenSsl.selfSigned(ca.home().resolve("api.pem"), ca.home().resolve("api.key"), "DNS:" + CA);
-        Files.writeString(
-                ca.home().resolve("pebble.json"),
-                """
-                {"pebble": {"listenAddress": ":443", "managementListenAddress": ":15000",
-                  "certificate": "api.pem", "privateKey": "api.key", "tlsPort": 443}}
-                """);
-        Node pebble =
-                ca.start(
-                        "PEBBLE_VA_NOSLEEP=1",
-                        "PEBBLE_WFE_NONCEREJECT=0",
-                        Chromium.findExecutable("pebble").orElseThrow(),
-                        "-config=pebble.json");
-        awaitOutput(pebble, "ACME directory available");
-        String curl = "curl -fs --cacert api.pem https://" + CA;
-        String fetchRoot = curl + "/dir && " + curl + ":15000/roots/0 -o root.pem";
-        await("Pebble").until(() -> TestInternet.awaitExit(ca.start("sh", "-c", fetchRoot)) == 0);
-        Files.write(roots, Files.readAllBytes(ca.home().resolve("root.pem")));
     }
 
     /** Opens a link in a browser on the person's machine, and signs up with the machine's name. */

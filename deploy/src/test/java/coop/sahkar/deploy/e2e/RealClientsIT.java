@@ -20,11 +20,11 @@ import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Runs unmodified third-party clients against a pool with the bundled model. The results must match
- * the table in {@code docs/clients.md}; {@code -Dsahkar.clients.update=true} regenerates it.
+ * the table in {@code docs/tested.md}; {@code -Dsahkar.clients.update=true} regenerates it.
  */
 @SystemStage
 class RealClientsIT extends WithPool {
-    private static final Path PAGE = Path.of("..", "docs", "clients.md");
+    private static final Path PAGE = Path.of("..", "docs", "tested.md");
 
     private @Nullable OpenAiJavaCases openAi;
     private @Nullable AnthropicJavaCases anthropic;
@@ -67,7 +67,7 @@ class RealClientsIT extends WithPool {
                 tests,
                 Stream.of(
                         dynamicTest(
-                                "docs/clients.md is up to date",
+                                "docs/tested.md is up to date",
                                 () -> {
                                     assumeTrue(
                                             passed.size() == cases.size(), "some clients failed");

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.deploy.server.network.NetworkCommand;
+import coop.sahkar.testing.OpenSsl;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -30,6 +31,9 @@ final class TestInternet implements AutoCloseable {
 
     /** The address of the first machine or router that is added. */
     static final String FIRST_PUBLIC_ADDRESS = PUBLIC_SUBNET + 1;
+
+    private static final String CA = "ca.test";
+    static final String ACME_DIRECTORY = "https://" + CA + "/dir";
 
     /** All homes use the same private addresses, as real ones do. */
     private static final String ROUTER_ADDRESS = "192.168.1.1";
@@ -94,6 +98,35 @@ final class TestInternet implements AutoCloseable {
         addHostsEntry(connectToBackbone(name), dnsName);
         configure(name, "iptables -A INPUT -p tcp --dport %d -j ACCEPT".formatted(openPort));
         return newMachine(name);
+    }
+
+    /**
+     * Adds a server with Pebble, which validates challenges on port 443, and makes all machines
+     * trust its root.
+     *
+     * @return the certificate of {@link #ACME_DIRECTORY}
+     */
+    Path addAcmeCa() throws Exception {
+        Machine ca = addServer("ca", CA, 443);
+        OpenSsl.selfSigned(ca.home().resolve("api.pem"), ca.home().resolve("api.key"), "DNS:" + CA);
+        Files.writeString(
+                ca.home().resolve("pebble.json"),
+                """
+                {"pebble": {"listenAddress": ":443", "managementListenAddress": ":15000",
+                  "certificate": "api.pem", "privateKey": "api.key", "tlsPort": 443}}
+                """);
+        Node pebble =
+                ca.start(
+                        "PEBBLE_VA_NOSLEEP=1",
+                        "PEBBLE_WFE_NONCEREJECT=0",
+                        Chromium.findExecutable("pebble").orElseThrow(),
+                        "-config=pebble.json");
+        pebble.awaitOutput("ACME directory available");
+        String curl = "curl -fs --cacert api.pem https://" + CA;
+        String fetchRoot = curl + "/dir && " + curl + ":15000/roots/0 -o root.pem";
+        await("Pebble").until(() -> awaitExit(ca.start("sh", "-c", fetchRoot)) == 0);
+        Files.write(trustedRoots(), Files.readAllBytes(ca.home().resolve("root.pem")));
+        return ca.home().resolve("api.pem");
     }
 
     /** Adds a computer with a NAT router of its own, which forwards no ports. */
