@@ -100,4 +100,21 @@
             <scope>test</scope>
         </dependency>
     </dependencies>
+
+    <build>
+        <resources>
+            <resource>
+                <directory>src/main/resources</directory>
+            </resource>
+            <!-- A pool serves the manual, because its users and donors never see the repository. -->
+            <resource>
+                <directory>${maven.multiModuleProjectDirectory}/docs</directory>
+                <targetPath>coop/sahkar/coordinator/gateway/page/manual</targetPath>
+                <includes>
+                    <include>*.md</include>
+                    <include>guides/*.md</include>
+                </includes>
+            </resource>
+        </resources>
+    </build>
 </project>

@@ -27,11 +27,14 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uses a pool's web pages in a browser. Skipped, with a notice, if no browser is installed. */
 class BrowserPagesIT extends InBrowser {
     private static final int PARTS = 3;
     private static final int MAX_TURNS = 10;
+    private static final int GUIDES = 5;
     private static final String QUESTION = "What is a worker?";
     private static final String PAGE_BYTES_SCRIPT =
             """
@@ -151,6 +154,40 @@ class BrowserPagesIT extends InBrowser {
             access.allowances().settle(new Settlement("other", otherChat.account(), false, 0));
             assertThat(visitor.awaitReply().locator(".markdown").textContent()).isNotBlank();
             visitor.assertNoProblems();
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {360, 1000})
+    void aVisitorReadsTheGuidesAndFollowsTheirLinks(int width) throws Exception {
+        try (Visitor ravi = visitor(width, 900, ColorScheme.LIGHT)) {
+            Page page = ravi.page();
+            ravi.open("/join");
+            page.getByText("Read the guide").click();
+            assertThat(page.locator("article h1").textContent()).isEqualTo("Lend a computer");
+            ravi.screenshot(width + "-guide-lend");
+
+            page.locator("header").getByText("Help").click();
+            page.locator("article h1").getByText("Use a pool").waitFor();
+            assertThat(page.locator("article").textContent())
+                    .contains(pool().address() + "/v1/chat/completions")
+                    .doesNotContain("pool.example.org", "<!--");
+            ravi.screenshot(width + "-guide-use");
+            ravi.assertNoProblems();
+
+            page.locator("article a[href$='page=clients#timeouts']").click();
+            page.locator("article h2#timeouts").waitFor();
+            assertThat(page.locator(".manual nav a").count()).isEqualTo(GUIDES);
+            for (int guide = 0; guide < GUIDES; guide++) {
+                page.navigate(page.locator(".manual nav a").nth(guide).getAttribute("href"));
+                page.locator("article h1").waitFor();
+                assertThat(page.locator("article a[href*='.md'], article a:not([href])").count())
+                        .isZero();
+                ravi.assertNoProblems();
+            }
+
+            ravi.open("/help?page=../internals/overview");
+            page.getByText("could not be loaded").waitFor();
         }
     }
 

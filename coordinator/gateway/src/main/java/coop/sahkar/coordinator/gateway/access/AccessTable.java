@@ -64,8 +64,8 @@ import java.util.stream.Stream;
 
 /**
  * Declares every operation of the gateway once. One interceptor per transport enforces the rows,
- * docs/access.md is generated from them, and a gateway that mounts an operation without a row does
- * not start.
+ * docs/internals/access.md is generated from them, and a gateway that mounts an operation without a
+ * row does not start.
  *
  * <p>Checks that depend on a request's arguments, such as whose key it revokes, belong to the
  * services. An operation has a row per transport only where the released rules differ.
@@ -138,7 +138,8 @@ public final class AccessTable {
                                     "/together",
                                     "/operate",
                                     "/account",
-                                    "/invite")
+                                    "/invite",
+                                    "/help")
                             .get("/page/{digest}/{name}"),
                     row("Download the software", ANYONE)
                             .get(

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 public final class BrowserPages {
     /** The paths of the UI's pages other than the chat, which is at {@code /}. */
     public static final List<String> PAGE_PATHS =
-            List.of("/pool", "/join", "/together", "/operate", "/account", "/invite");
+            List.of("/pool", "/join", "/together", "/operate", "/account", "/invite", "/help");
 
     /** The path pattern of the UI's static assets. */
     public static final String ASSET_PATH = "/page/{digest}/{name}";

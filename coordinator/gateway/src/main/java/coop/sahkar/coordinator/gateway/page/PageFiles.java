@@ -14,6 +14,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.zip.GZIPOutputStream;
@@ -85,6 +87,7 @@ public final class PageFiles {
         "devices.js",
         "findings.js",
         "governance.js",
+        "help.js",
         "history.js",
         "install.js",
         "invitations.js",
@@ -111,6 +114,9 @@ public final class PageFiles {
         "usage.js"
     };
 
+    /** The build copies these from {@code docs}; {@code guides.use.md} is {@code guides/use.md}. */
+    private static final Pattern MANUAL_PAGE = Pattern.compile("(guides\\.)?[a-z-]{1,40}\\.md");
+
     private static final String NPM = "org.webjars.npm";
 
     private static final List<WebJarFile> LIBRARIES =
@@ -124,6 +130,10 @@ public final class PageFiles {
                             "highlight.js", "org.webjars", "highlightjs", "highlight.min.js"));
 
     private final Map<String, PageFile> files;
+
+    /** The pages of the manual that have been requested and exist. */
+    private final Map<String, PageFile> manual = new ConcurrentHashMap<>();
+
     private final String digest;
     private final String shell;
 
@@ -192,15 +202,23 @@ public final class PageFiles {
         return digest;
     }
 
-    /** Returns a script or stylesheet by name, or null if there is none. */
+    /** Returns a script, a stylesheet or a page of the manual by name, or null if there is none. */
     public @Nullable PageFile file(String name) {
-        return files.get(name);
+        return MANUAL_PAGE.matcher(name).matches()
+                ? manual.computeIfAbsent(name, PageFiles::readManualPage)
+                : files.get(name);
+    }
+
+    private static @Nullable PageFile readManualPage(String name) {
+        String resource = "manual/" + name.replaceFirst("^guides\\.(?!md$)", "guides/");
+        return PageFiles.class.getResource(resource) == null ? null : file(name, bytes(resource));
     }
 
     private static PageFile file(String name, byte[] plain) {
         String type =
                 switch (name.substring(name.lastIndexOf('.'))) {
                     case ".js" -> "text/javascript; charset=utf-8";
+                    case ".md" -> "text/markdown; charset=utf-8";
                     case ".css" -> "text/css; charset=utf-8";
                     default -> "text/html; charset=utf-8";
                 };

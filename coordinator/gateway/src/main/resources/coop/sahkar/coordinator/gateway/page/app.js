@@ -11,9 +11,17 @@ import { useFetch } from "./requests.js";
 import { DeviceLinkPage, SignInPrompt, useDeviceLink } from "./sign-in.js";
 import { LANGUAGES } from "./translations.js";
 
-/** @typedef {"chat" | "pool" | "join" | "together" | "operate" | "account" | "invite"} Page */
+/** @typedef {"chat" | "pool" | "join" | "together" | "operate" | "account" | "invite" | "help"} Page */
 
-const PAGES = /** @type {const} */ (["pool", "join", "together", "operate", "account", "invite"]);
+const PAGES = /** @type {const} */ ([
+  "pool",
+  "join",
+  "together",
+  "operate",
+  "account",
+  "invite",
+  "help",
+]);
 
 const RETRY_MILLIS = 3_000;
 
@@ -56,6 +64,7 @@ function lazyPage(load) {
 
 const AccountPage = lazyPage(async () => (await import("./account.js")).AccountPage);
 const InvitePage = lazyPage(async () => (await import("./invite.js")).InvitePage);
+const HelpPage = lazyPage(async () => (await import("./help.js")).HelpPage);
 const JoinPage = lazyPage(async () => (await import("./join.js")).JoinPage);
 const PoolPage = lazyPage(async () => (await import("./pool.js")).PoolPage);
 const GovernancePage = lazyPage(async () => (await import("./governance.js")).GovernancePage);
@@ -255,6 +264,7 @@ function App() {
         link("account", "account"),
         (account?.role === "operator" || page === "operate") && link("operate", "operate"),
       ),
+      link("help", "help"),
       h(
         "select",
         {
@@ -284,6 +294,7 @@ function App() {
       h(AccountPage, { about, account, membership, reloadAccount }),
     visitedInvite.current &&
       h(InvitePage, { about, account, membership, hidden: page !== "invite" }),
+    page === "help" && h(HelpPage, {}),
     page === "together" && h(GovernancePage, { about, account, membership, proposals }),
     page === "operate" && h(OperatePage, { about, account, membership, pool }),
   ];

@@ -75,5 +75,6 @@ export function JoinPage({ about, account }) {
       h("li", {}, t("stepVerify")),
       h("li", {}, t("stepLeave")),
     ),
+    h("p", {}, h("a", { href: "help?page=guides/lend" }, t("readLendGuide"))),
   );
 }
