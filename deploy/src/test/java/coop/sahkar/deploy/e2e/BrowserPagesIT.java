@@ -186,7 +186,7 @@ class BrowserPagesIT extends InBrowser {
                 ravi.assertNoProblems();
             }
 
-            ravi.open("/help?page=../internals/overview");
+            ravi.open("/help?page=internals/overview");
             page.getByText("could not be loaded").waitFor();
         }
     }
