@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -35,6 +36,10 @@ class HelpTest {
         return run.out();
     }
 
+    private static CommandLine command(String name) {
+        return Objects.requireNonNull(COMMANDS.get(name));
+    }
+
     static Stream<String> commands() {
         return COMMANDS.keySet().stream().filter(name -> !name.equals("help"));
     }
@@ -53,7 +58,7 @@ class HelpTest {
     void everyCommandAndActionHasItsOwnPageThatFitsAScreen(String name) {
         assertThat(help(name + " --help")).startsWith("Usage: sahkar " + name);
         assertThat(help(name + " --help").lines()).hasSizeLessThanOrEqualTo(SCREEN_LINES);
-        for (Field action : actions(COMMANDS.get(name).getCommandSpec())) {
+        for (Field action : actions(command(name).getCommandSpec())) {
             String typed = action.getName().toLowerCase(Locale.ROOT).replace('_', '-');
             String page = help("%s %s --help".formatted(name, typed));
             assertThat(page).as(typed).containsPattern("^Usage: sahkar " + name + " [a-z]");
@@ -64,9 +69,9 @@ class HelpTest {
     @ParameterizedTest
     @MethodSource("commands")
     void theFullPageHasEveryOptionAndTheAnnotationsNameNoOther(String name) {
-        CommandSpec command = COMMANDS.get(name).getCommandSpec();
+        CommandSpec command = command(name).getCommandSpec();
         String page = help(name + " " + HelpPages.FULL_OPTION);
-        assertThat(Commands.options(COMMANDS.get(name)))
+        assertThat(Commands.options(command(name)))
                 .allMatch(option -> page.contains(option.longestName().substring(2)));
 
         List<String> named = new ArrayList<>();
