@@ -58,7 +58,7 @@ class SimulationTest {
     /** A seed in which no worker stays away so long that too many placements wait for it. */
     private static final long STEADY_SEED = 105;
 
-    /** In at least one of this many seeds, a shard is lost that other workers have on disk. */
+    /** In at least one of this many pools of two workers, some layers are left only on a disk. */
     private static final int MAX_NO_PUBLISHER_SEEDS = 60;
 
     /** A seed in which no single worker holds a whole model. */
@@ -355,9 +355,11 @@ class SimulationTest {
                                 return super.decide(withoutDisks(snapshot));
                             }
                         };
-        // One of the first seeds exposes the fault.
+        // In a larger pool, some worker nearly always still serves the layers that another lost.
         assertThat(
-                        LongStream.rangeClosed(1, MAX_NO_PUBLISHER_SEEDS)
+                        LongStream.iterate(1, seed -> seed + 1)
+                                .filter(seed -> Scenario.withoutPublishers(seed).workers() == 2)
+                                .limit(MAX_NO_PUBLISHER_SEEDS)
                                 .anyMatch(seed -> caught(seed, blind)))
                 .isTrue();
     }
