@@ -37,6 +37,9 @@ class PlannerConvergenceTest {
     /** Its repair adds a standby, which then allows a move for speed: eight changes in all. */
     private static final int TWO_MOVES_SEED = 785_136_107;
 
+    /** Two moves in a row, during which every layer keeps its standby: nine changes in all. */
+    private static final int TWO_LONG_MOVES_SEED = 154_656_403;
+
     /** A target that is computed in the middle of its move gives that move up. */
     private static final int KEPT_TARGET_SEED = 104_923_741;
 
@@ -57,8 +60,8 @@ class PlannerConvergenceTest {
 
     /**
      * The pools of the fixed seeds converge within this many plans, even with a new target in each.
-     * Others may need two moves, and keep a target until it is reached, as {@link TargetKeeper}
-     * does.
+     * Others may need two moves of this length, and keep a target until it is reached, as {@link
+     * TargetKeeper} does.
      */
     private static final int MAX_PLANS = 8;
 
@@ -119,6 +122,7 @@ class PlannerConvergenceTest {
                 0,
                 CYCLING_SEED,
                 TWO_MOVES_SEED,
+                TWO_LONG_MOVES_SEED,
                 KEPT_TARGET_SEED,
                 DIRECT_MOVE_SEED,
                 KEPT_HEAD_PARTS_SEED,
@@ -191,7 +195,7 @@ class PlannerConvergenceTest {
         Placement placement = before;
         StringBuilder steps = new StringBuilder("\n" + before.assignments());
         Plan plan = null;
-        for (int step = 0; step < (strict ? MAX_PLANS : MAX_PLANS + 1); step++) {
+        for (int step = 0; step < (strict ? MAX_PLANS : 2 * MAX_PLANS); step++) {
             PlanInput input = new PlanInput(serving(placement, workers), models, placement, KV, 64);
             plan = strict || plan == null ? Plan.next(input) : plan.advance(input);
             Placement next = adopted(plan);
