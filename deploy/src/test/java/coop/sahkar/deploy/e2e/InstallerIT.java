@@ -131,7 +131,7 @@ class InstallerIT {
     }
 
     private List<String> offeredCommands() throws Exception {
-        String help = asDonor(0, "help");
+        String help = asDonor(0, "help --help-all");
         assertThat(help).doesNotContainPattern(DonorJarsIT.MISSING_COMMAND);
         return Pattern.compile("(?m)^  (?!sahkar )([a-z]+) +\\p{Lu}")
                 .matcher(help)
@@ -169,6 +169,7 @@ class InstallerIT {
                         entry("ledger" + account, "earned"),
                         entry("record verify" + account, "The record is valid"),
                         entry("version", "sahkar"),
+                        entry("completion", "_complete_sahkar"),
                         entry("upgrade", "nothing to upgrade"));
         for (Map.Entry<String, String> command : new TreeMap<>(expected).entrySet()) {
             assertThat(asDonor(0, command.getKey())).containsIgnoringCase(command.getValue());
