@@ -118,11 +118,12 @@ final class InProcessPool extends Pool {
     void serve(int stages, List<HiddenCodec> codecs) throws Exception {
         startWorkers(stages, codecs);
         publish(Distribution.bundledModel(), stages);
+        // Until its first load is recorded, a model has no outage and no notice of withdrawal.
         for (EmbeddedCoordinator member : members) {
             await("the model to be ready at " + member.coordinator().id())
                     .until(() ->
                             member.coordinator().models().stream()
-                                    .anyMatch(model -> model.getReady()));
+                                    .anyMatch(model -> model.getReady() && !model.getFirstLoad()));
         }
         if (stages > 1) {
             awaitSpares(); // so that no test runs while the placement still changes
