@@ -30,6 +30,7 @@ final class PartialFile implements AutoCloseable {
 
     private final StoredPaths paths;
     private final ShardLayout layout;
+    private final long totalBytes;
     private final FileChannel channel;
     private final DownloadJournal journal;
     private final FetchProgress progress;
@@ -77,6 +78,7 @@ final class PartialFile implements AutoCloseable {
         this.writes = writes;
         this.paths = paths;
         this.layout = layout;
+        this.totalBytes = layout.pieceBytes();
         this.channel = channel;
         this.journal = journal;
         this.progress = progress;
@@ -98,6 +100,7 @@ final class PartialFile implements AutoCloseable {
             List<ResumeState> states = new ArrayList<>();
             SortedMap<Integer, Long> verified = new TreeMap<>();
             long verifiedBytes = 0;
+            long totalBytes = layout.pieceBytes();
             for (int i = 0; i < layout.pieces().size(); i++) {
                 long recordedBytes = recorded.getOrDefault(i, 0L);
                 ResumeState state =
@@ -106,7 +109,7 @@ final class PartialFile implements AutoCloseable {
                 states.add(state);
                 verified.put(i, state.bytesReceived());
                 verifiedBytes += state.bytesReceived();
-                progress.onProgress(verifiedBytes, layout.pieceBytes());
+                progress.onProgress(verifiedBytes, totalBytes);
             }
             DownloadJournal journal = DownloadJournal.create(paths.journal(), verified);
             PartialFile file = new PartialFile(paths, layout, channel, journal, writes, progress);
@@ -126,7 +129,7 @@ final class PartialFile implements AutoCloseable {
         for (ShardLayout.Literal literal : layout.literals()) {
             write(literal.bytes().duplicate(), literal.position());
         }
-        progress.onProgress(downloadedBytes.get(), layout.pieceBytes());
+        progress.onProgress(downloadedBytes.get(), totalBytes);
     }
 
     /** Returns the incomplete pieces. */
@@ -182,7 +185,7 @@ final class PartialFile implements AutoCloseable {
     }
 
     private void addProgress(long bytes) {
-        progress.onProgress(downloadedBytes.addAndGet(bytes), layout.pieceBytes());
+        progress.onProgress(downloadedBytes.addAndGet(bytes), totalBytes);
     }
 
     private final class PieceWriter implements PieceTarget {
