@@ -10,6 +10,8 @@ import coop.sahkar.model.architecture.Architecture;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.model.gguf.GgufLayout;
 import coop.sahkar.model.gguf.GgufWriter;
+import coop.sahkar.model.gguf.Metadata;
+import coop.sahkar.model.gguf.MetadataBuilder;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
 import coop.sahkar.model.synthetic.GenericModel;
@@ -147,8 +149,8 @@ class ArchitecturesIT {
     }
 
     /**
-     * llama.cpp cannot load so many tensors, so the extra ones go into the multi-token prediction
-     * layer.
+     * llama.cpp cannot load so many tensors, so the extra ones go into a second multi-token
+     * prediction layer. A tail loads only the first.
      */
     @Test
     @CampaignOnly
@@ -164,7 +166,7 @@ class ArchitecturesIT {
             while (slots.size() < 60_000) {
                 slots.add(
                         new GgufLayout.TensorSpec(
-                                "blk.6.ffn_down." + slots.size() + ".weight",
+                                "blk.7.ffn_down." + slots.size() + ".weight",
                                 TensorType.F32,
                                 List.of(4L, 2L)));
             }
@@ -179,8 +181,13 @@ class ArchitecturesIT {
                                         .asByteBuffer());
                         return true;
                     };
-            GgufWriter.write(
-                    GgufLayout.of(file.metadata(), slots), weights, many, ProgressListener.NONE);
+            Metadata metadata =
+                    new MetadataBuilder()
+                            .copy(file.metadata(), _ -> true)
+                            .u32("glm4moe.block_count", 8)
+                            .u32("glm4moe.nextn_predict_layers", 2)
+                            .build();
+            GgufWriter.write(GgufLayout.of(metadata, slots), weights, many, ProgressListener.NONE);
         }
         pool().awaitPresent(STAGES);
         pool().publish(many, STAGES);
