@@ -42,8 +42,11 @@ import org.jspecify.annotations.Nullable;
  * be called from other threads than the supervisor's.
  */
 final class RestartableWorker implements Supervisor.Worker, AutoCloseable {
-    /** With the supervisor's poll and the unloading, this frees memory within five seconds. */
-    private static final long HANDOVER_MILLIS = 2_500;
+    /**
+     * Frees memory within five seconds of the command. On a busy machine, its start and the
+     * supervisor's poll take up to two seconds, and the unloading one.
+     */
+    private static final long HANDOVER_MILLIS = 1_750;
 
     private static final long MACHINE_CHECK_MILLIS = 5_000;
 
