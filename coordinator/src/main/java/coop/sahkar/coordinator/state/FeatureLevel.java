@@ -98,8 +98,11 @@ public final class FeatureLevel {
     /** Adds each machine's history, public names, and applications for membership. */
     public static final int DONORS = 24;
 
+    /** Adds responses without a default length, and replaces the unsafe defaults of older pools. */
+    public static final int SAFE_DEFAULTS = 25;
+
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = DONORS;
+    public static final int SUPPORTED = SAFE_DEFAULTS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;
