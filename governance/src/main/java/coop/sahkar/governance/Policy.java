@@ -8,9 +8,8 @@ import coop.sahkar.governance.ledger.LedgerPolicy;
  *
  * @param maxSessionPositions the maximum length of a session, prompt and completion together
  * @param maxConcurrentGenerations the generations that one coordinator runs concurrently
- * @param defaultMaxTokens the output limit if a request sets none ({@code default_answer_tokens}).
- *     Every stage reserves KV cache for it during the generation, so a small value allows more
- *     concurrency
+ * @param defaultMaxTokens the output limit if a request sets none ({@code default_answer_tokens});
+ *     0 leaves only the context and the caller's quota as limits
  * @param ticketLifetimeMillis how long a session ticket is valid
  * @param leaseMillis a worker that is silent for this long counts as lost
  * @param reportIntervalMillis how often workers report; at most half the lease
@@ -93,7 +92,7 @@ public record Policy(
     public Policy {
         checkRange("max_session_positions", maxSessionPositions, 1, MAX_POSITIONS);
         checkRange("max_concurrent_generations", maxConcurrentGenerations, 1, MAX_GENERATIONS);
-        checkRange("default_answer_tokens", defaultMaxTokens, 1, MAX_POSITIONS);
+        checkRange("default_answer_tokens", defaultMaxTokens, 0, MAX_POSITIONS);
         checkRange("ticket_lifetime_millis", ticketLifetimeMillis, 1000, MAX_MILLIS);
         checkRange("lease_millis", leaseMillis, 500, MAX_MILLIS);
         checkRange("report_interval_millis", reportIntervalMillis, 50, leaseMillis / 2);
@@ -112,7 +111,7 @@ public record Policy(
         return new Policy(
                 NEW_POOL_SESSION_POSITIONS,
                 maxConcurrentGenerations,
-                defaultMaxTokens,
+                0,
                 ticketLifetimeMillis,
                 leaseMillis,
                 reportIntervalMillis,

@@ -111,6 +111,9 @@ public final class FeatureLevel {
 
     /** Returns the level that the pool needs before it can have this policy. */
     public static int requiredFor(Policy policy) {
+        if (policy.defaultMaxTokens() == 0) {
+            return SAFE_DEFAULTS;
+        }
         return policy.prefixCacheMillis() > SHORT_PREFIX_CACHE_MILLIS ? SHARING : NONE;
     }
 

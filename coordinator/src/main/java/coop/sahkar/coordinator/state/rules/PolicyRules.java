@@ -52,17 +52,22 @@ final class PolicyRules {
     /** Applies the settings atomically. */
     static RuleResult apply(PoolState state, List<Setting> settings) {
         PolicySettings after = state.settings();
+        int level = Math.max(state.cluster().level(), FeatureLevel.requiredFor(state.policy()));
         try {
             for (Setting setting : settings) {
                 if (!exists(state, setting)) {
                     throw PolicySettings.unknownSetting(setting.name());
                 }
                 after = after.with(setting.name(), setting.value());
+                // Older releases refuse this value even if a later setting replaces it.
+                if (after.policy().defaultMaxTokens() == 0 && level < FeatureLevel.SAFE_DEFAULTS) {
+                    throw new IllegalArgumentException(
+                            "pool.default_answer_tokens may be 0 only once every coordinator has been upgraded");
+                }
             }
         } catch (IllegalArgumentException e) {
             return RuleResult.refuse(state, Reason.INVALID, String.valueOf(e.getMessage()));
         }
-        int level = Math.max(state.cluster().level(), FeatureLevel.requiredFor(state.policy()));
         if (FeatureLevel.requiredFor(after.policy()) > level) {
             return RuleResult.refuse(
                     state,

@@ -47,7 +47,8 @@ export function settingValue(name, value) {
   if (value === "on" || value === "off") {
     return t(value);
   }
-  if (/^(tiers|guests)\./.test(name) && (value === "0" || value === "none")) {
+  const isLimit = /^(tiers|guests)\./.test(name) || name === "pool.default_answer_tokens";
+  if (isLimit && (value === "0" || value === "none")) {
     return t("noLimit");
   }
   if (value.trim() === "" || Number.isNaN(amount)) {
