@@ -30,6 +30,7 @@ import java.util.Optional;
  *     machines
  * @param local whether the request comes from a program on the coordinator's machine, and not
  *     through a proxy there
+ * @param cache how the request may use the prefix and image caches
  */
 public record Caller(
         String account,
@@ -43,7 +44,8 @@ public record Caller(
         boolean servedByDefault,
         String suspension,
         boolean node,
-        boolean local) {
+        boolean local,
+        CacheOptions cache) {
 
     /**
      * The pseudo-account of a caller with the {@link HostKey} from the coordinator's data
@@ -65,7 +67,8 @@ public record Caller(
                 false,
                 "",
                 false,
-                false);
+                false,
+                CacheOptions.DEFAULT);
     }
 
     static Caller of(Account account, ApiKey key, Tier tier) {
@@ -81,7 +84,8 @@ public record Caller(
                 false,
                 "",
                 false,
-                false);
+                false,
+                CacheOptions.DEFAULT);
     }
 
     /** Returns this caller with the reason that the public record will show for its action. */
@@ -98,7 +102,8 @@ public record Caller(
                 servedByDefault,
                 suspension,
                 node,
-                local);
+                local,
+                cache);
     }
 
     /** Identifies this caller in the public record. */
@@ -119,7 +124,8 @@ public record Caller(
                 false,
                 suspension,
                 node,
-                local);
+                local,
+                cache);
     }
 
     /** Returns this visitor or guest with the default of a pool in which guests need consent. */
@@ -136,7 +142,8 @@ public record Caller(
                 true,
                 suspension,
                 node,
-                local);
+                local,
+                cache);
     }
 
     /**
@@ -160,7 +167,8 @@ public record Caller(
                 servedByDefault,
                 text,
                 node,
-                local);
+                local,
+                cache);
     }
 
     /** Returns this caller as one of the pool's nodes. */
@@ -177,7 +185,8 @@ public record Caller(
                 servedByDefault,
                 suspension,
                 true,
-                local);
+                local,
+                cache);
     }
 
     /** Returns this caller as a program on the coordinator's machine. */
@@ -194,7 +203,12 @@ public record Caller(
                 servedByDefault,
                 suspension,
                 node,
-                true);
+                true,
+                cache);
+    }
+
+    public Caller withCache(CacheOptions options) {
+        return new Caller(account, name, authenticated, role, tier, key, reason, servedBy, servedByDefault, suspension, node, local, options);
     }
 
     static Caller anonymous(String address, Tier tier) {
@@ -212,10 +226,11 @@ public record Caller(
 
     /**
      * Identifies the requests that may share cached state: those of one account with the same
-     * {@code served_by} list.
+     * {@code served_by} list and the same salt.
      */
     public String cacheOwner() {
-        return servedBy.isEmpty() ? account : account + servedBy;
+        String owner = servedBy.isEmpty() ? account : account + servedBy;
+        return cache.salt().isEmpty() ? owner : owner + " " + cache.salt();
     }
 
     public boolean isGuest() {

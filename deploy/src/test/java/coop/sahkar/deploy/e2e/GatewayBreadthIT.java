@@ -220,12 +220,12 @@ class GatewayBreadthIT extends WithPool {
     @Test
     void fieldsOfOtherServersWorkOrAreRejectedOrReported() throws Exception {
         Http http = new Http(pool().address());
-        ObjectNode body = chatRequest("What is a worker?").put("cache_prompt", false);
+        ObjectNode body = chatRequest("What is a worker?").put("priority", 1);
         body.putArray("lora");
         body.putObject("extra_params").put("grammar", "root ::= [7]");
         var reply = http.post("/v1/messages", body.toString());
         assertThat(JSON.readTree(reply.body()).at("/content/0/text").asString()).isEqualTo("7");
-        assertThat(reply.headers().firstValue("x-sahkar-adjusted")).hasValue("cache_prompt");
+        assertThat(reply.headers().firstValue("x-sahkar-adjusted")).hasValue("priority");
 
         body.withArray("/lora").addObject().put("id", 0).put("scale", 1);
         var rejected = http.post(CHAT, body.toString());

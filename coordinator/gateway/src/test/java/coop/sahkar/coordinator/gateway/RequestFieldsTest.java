@@ -125,12 +125,12 @@ class RequestFieldsTest {
         String rejected = "\"extra_params\":{\"mirostat\":2}";
         assertThat(post(endpoint, request(endpoint, rejected)).reply().body())
                 .contains("mirostat is not supported");
-        String reported = "\"extra_params\":{\"cache_prompt\":false}";
+        String reported = "\"extra_params\":{\"priority\":1}";
         assertThat(
                         post(endpoint, request(endpoint, reported))
                                 .reply()
                                 .header(CompletionHeaders.ADJUSTED))
-                .isEqualTo("cache_prompt");
+                .isEqualTo("priority");
     }
 
     @ParameterizedTest

@@ -194,12 +194,12 @@ public final class GenerationRunner implements AutoCloseable {
 
     /** Returns the prefix cache lookup for a request; null if it cannot use the cache. */
     @Nullable PrefixReuse prefixReuse(Caller caller, GenerateRequest request) {
-        if (!isCacheable(request)) {
+        if (!isCacheable(caller, request)) {
             return null;
         }
         return PrefixReuse.of(
                 conversations,
-                caller.cacheOwner(),
+                caller.account(),
                 PrefixHasher.of(conversations.key(), caller.cacheOwner(), request),
                 SharedPrefix.of(conversations.key(), caller, request),
                 pool.sessionCacheMillis(),
@@ -209,7 +209,7 @@ public final class GenerationRunner implements AutoCloseable {
     /** Returns the share of a request's prompt that is probably in the prefix cache. */
     public double cachedShare(Caller caller, GenerateRequest original) {
         GenerateRequest request = resolve(original, caller);
-        return isCacheable(request)
+        return isCacheable(caller, request)
                 ? PrefixReuse.cachedShare(
                         conversations,
                         PrefixHasher.of(conversations.key(), caller.cacheOwner(), request),
@@ -218,8 +218,9 @@ public final class GenerationRunner implements AutoCloseable {
                 : 0;
     }
 
-    private boolean isCacheable(GenerateRequest request) {
+    private boolean isCacheable(Caller caller, GenerateRequest request) {
         return pool.sessionCacheMillis() > 0
+ && caller.cache().enabled()
                 && !request.hasBatch()
                 && !request.getSampling().getEmbedding();
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.http;
 
+import coop.sahkar.coordinator.accounts.CacheOptions;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.RequestHeaders;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -117,6 +118,10 @@ public final class Callers {
             context.setAttr(CALLER, caller);
             context.setAttr(AUTHENTICATOR, authenticator);
         }
+    }
+
+    public static void setCache(ServiceRequestContext context, CacheOptions options) {
+        context.setAttr(CALLER, of(context).withCache(options));
     }
 
     /** Withdraws the default consent to guests' workers, for a request with tools. */

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.http;
 
+import coop.sahkar.coordinator.gateway.core.RequestBody;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.Json;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.AggregationOptions;
@@ -119,7 +122,7 @@ public abstract class JsonService implements HttpService {
             ServiceRequestContext context, AggregatedHttpRequest request) {
         if (usesWorkers()) {
             try {
-                ServedByReader.applyToJson(context, request.content().array());
+                applyToCaller(context, parseOrEmpty(request));
             } catch (InvalidRequestException invalid) {
                 return ApiDialect.of(context.path()).errorResponse(invalid.problem());
             }
@@ -127,12 +130,26 @@ public abstract class JsonService implements HttpService {
         return handle(context, request);
     }
 
+    private static void applyToCaller(ServiceRequestContext context, JsonFields fields) {
+        ServedByReader.applyToJson(context, fields);
+        Callers.setCache(context, CacheOptionsReader.read(fields));
+    }
+
+    private static JsonFields parseOrEmpty(AggregatedHttpRequest request) {
+        try {
+            return RequestBody.parse(request.content().array());
+        } catch (InvalidRequestException _) {
+            // The endpoint uses the same parser, and reports the error.
+            return new JsonFields(Json.object());
+        }
+    }
+
     /** Whether the endpoint takes chats, whose images need a higher size limit. */
     protected boolean acceptsImages() {
         return false;
     }
 
-    /** Whether {@code served_by} applies. True by default, so that no new endpoint ignores it. */
+    /** Whether {@code served_by} and the cache options apply. True by default, so that no new endpoint ignores them. */
     protected boolean usesWorkers() {
         return true;
     }

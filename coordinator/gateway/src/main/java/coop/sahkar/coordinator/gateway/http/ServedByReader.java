@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
-import coop.sahkar.coordinator.gateway.core.RequestBody;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
 import tools.jackson.databind.node.ObjectNode;
@@ -38,14 +37,8 @@ public final class ServedByReader {
         return Callers.of(context);
     }
 
-    static void applyToJson(ServiceRequestContext context, byte[] body) {
+    static void applyToJson(ServiceRequestContext context, JsonFields fields) {
         applyHeader(context);
-        JsonFields fields;
-        try {
-            fields = RequestBody.parse(body);
-        } catch (InvalidRequestException _) {
-            return; // the endpoint uses the same parser, and reports the error
-        }
         // Every API has its tools in this field.
         if (!fields.object().path("tools").isEmpty()) {
             Callers.restrictForTools(context);

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.image;
 
+import coop.sahkar.coordinator.accounts.Caller;
 import com.google.common.util.concurrent.Striped;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -284,9 +285,9 @@ public final class ChatImages {
         }
 
         private @Nullable ImagePixels findOrDecode(Slot slot, int pixels, int maxBytes) {
-            ImageCache.Key key =
-                    ImageCache.Key.of(Callers.of(context).cacheOwner(), slot.image(), maxBytes);
-            ImagePixels cached = cache.find(key);
+            Caller caller = Callers.of(context);
+            ImageCache.Key key = ImageCache.Key.of(caller.cacheOwner(), slot.image(), maxBytes);
+            ImagePixels cached = caller.cache().enabled() ? cache.find(key) : null;
             if (cached != null) {
                 return cached;
             }
@@ -306,7 +307,9 @@ public final class ChatImages {
                 ImagePixels pixels =
                         ImageDecoder.decode(
                                 slot.image().getFile(), key.lowDetail(), key.maxBytes());
-                cache.put(key, pixels);
+                if (Callers.of(context).cache().enabled()) {
+cache.put(key, pixels);
+}
                 return Optional.of(pixels);
             } catch (UnreadableImageException unreadable) {
                 refuseIfStrict(slot, unreadable);

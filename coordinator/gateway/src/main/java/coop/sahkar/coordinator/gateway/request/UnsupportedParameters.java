@@ -170,8 +170,7 @@ public final class UnsupportedParameters {
                     row(Set.of(RESPONSES), OFF, "enable_response_messages"),
                     row(ONE_CHOICE, OFF, "return_progress"),
                     // Scheduling and caching.
-                    row(INFERENCE, OFF, "priority cache_salt"),
-                    row(GENERATION, TRUE, "cache_prompt"),
+                    row(INFERENCE, OFF, "priority"),
                     row(GENERATION, OFF, "kv_transfer_params ec_transfer_params"));
 
     private UnsupportedParameters() {}

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway.image;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.accounts.CacheOptions;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
@@ -210,6 +211,14 @@ class ChatImagesTest {
                                     .getPixels();
             ImagePixels first = decode.get();
             assertThat(decode.get()).isSameAs(first);
+
+            Callers.setCache(context, new CacheOptions("a", false));
+            ImagePixels uncached = decode.get();
+            Callers.setCache(context, new CacheOptions("a", true));
+            ImagePixels salted = decode.get();
+            assertThat(salted).isNotSameAs(first).isNotSameAs(uncached).isSameAs(decode.get());
+            Callers.setCache(context, new CacheOptions("a", false));
+            assertThat(decode.get()).isNotSameAs(salted);
         }
     }
 

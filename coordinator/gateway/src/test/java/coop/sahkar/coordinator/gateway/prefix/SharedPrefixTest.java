@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway.prefix;
 import static java.util.Objects.requireNonNullElseGet;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.accounts.CacheOptions;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
@@ -128,6 +129,8 @@ class SharedPrefixTest {
                 .hasSize(32);
         assertThat(cacheScope(ANNA, SHORT)).isNotEqualTo(cacheScope(ANNA, "y" + SHORT));
         assertThat(cacheScope(ANNA, SHORT)).isNotEqualTo(cacheScope(caller("berta", true), SHORT));
+        assertThat(cacheScope(ANNA, SHORT))
+                .isNotEqualTo(cacheScope(ANNA.withCache(new CacheOptions("salt", true)), SHORT));
         assertThat(cacheScope(ANNA, "short")).isNotEqualTo(cacheScope(ANNA, "short"));
     }
 
