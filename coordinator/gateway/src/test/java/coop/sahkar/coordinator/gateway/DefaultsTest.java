@@ -161,7 +161,7 @@ class DefaultsTest {
                                 .formatted(ScriptedPool.NAME));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(reply.header(CompletionHeaders.ADJUSTED))
-                .isEqualTo("include, reasoning, text.verbosity, tools");
+                .isEqualTo("reasoning, text.verbosity, tools");
         assertThat(lastRequest().getChat().getToolsList())
                 .extracting(tool -> tool.getName())
                 .containsExactly("read", "run");

@@ -93,6 +93,143 @@ class ReasoningOutputTest {
         assertThat(streamed).contains(name, "I add", "It is ").doesNotContain("think>");
     }
 
+    /** The chat that the head receives for a request with single quotes. */
+    private Chat chatOf(String path, String fields) {
+        send(path, fields);
+        return head.requests.getLast().getRequest().getChat();
+    }
+
+    private Caller.Reply send(String path, String fields) {
+        String body = "{'model':'%s',%s}".formatted(ScriptedPool.NAME, fields);
+        Caller.Reply reply = caller.post(path, body.replace('\'', '"'));
+        assertThat(reply.status()).as(reply.body()).isEqualTo(200);
+        return reply;
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "'summary':[],'content':[{'type':'reasoning_text','text':'Hm'}]",
+                "'summary':[{'type':'summary_text','text':'S'}],'content':[{'text':'Hm'}]",
+                "'summary':[{'type':'summary_text','text':'Hm'}],'content':null",
+                "'summary':[{'text':'Hm'}],'encrypted_content':'foreign'",
+"'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.AAAA'",
+"'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.!'",
+"'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'"
+            })
+    void reasoningItemsGiveTheSameChatAsChatCompletions(String reasoning) {
+        String messages =
+                """
+                'messages':[{'role':'user','content':'Q'},
+                  {'role':'assistant','reasoning_content':'Hm',
+                   'tool_calls':[{'id':'1','function':{'name':'f','arguments':'{}'}}]},
+                  {'role':'tool','tool_call_id':'1','content':'R'},
+                  {'role':'assistant','reasoning_content':'Hm','content':'A',
+                   'tool_calls':[{'id':'2','function':{'name':'f','arguments':'{}'}}]},
+                  {'role':'tool','tool_call_id':'2','content':'R'}]
+                """;
+        String input =
+                """
+                'input':[{'role':'user','content':'Q'},{'type':'reasoning',%1$s},
+                  {'type':'function_call','call_id':'1','name':'f','arguments':'{}'},
+                  {'type':'function_call_output','call_id':'1','output':'R'},
+                  {'type':'reasoning',%1$s},{'role':'assistant','content':'A'},
+                  {'type':'function_call','call_id':'2','name':'f','arguments':'{}'},
+                  {'type':'function_call_output','call_id':'2','output':'R'}]
+                """
+                        .formatted(reasoning);
+        Chat expected = chatOf("/v1/chat/completions", messages);
+
+        assertThat(chatOf("/v1/responses", input)).isEqualTo(expected);
+        send("/v1/responses/input_tokens", input);
+        assertThat(head.tokenized.getLast().getChat()).isEqualTo(expected);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"false, true", "true, true", "false, false", "true, false"})
+    void aResponsesReasoningReachesTheNextTurnInEveryWay(boolean stream, boolean shown) {
+        String body =
+                send(
+                                "/v1/responses",
+                                "'input':'Q','include':['reasoning.encrypted_content'],"
+                                        + "'stream':%s,'include_reasoning':%s"
+                                                .formatted(stream, shown))
+                        .body();
+        assertThat(body.contains("I add")).isEqualTo(shown);
+        JsonNode response =
+                stream
+                        ? Caller.JSON.readTree(body.substring(body.lastIndexOf("data:") + 5))
+                                .get("response")
+                        : Caller.JSON.readTree(body);
+        JsonNode reasoning = response.at("/output/0");
+        String input = "'input':[%s," + response.at("/output/1") + ",{'role':'user','content':'N'}]";
+
+        for (String next :
+                List.of(
+                        "'input':'N','previous_response_id':" + response.get("id"),
+                        input.formatted(reasoning),
+                        input.formatted(
+                                "{'type':'item_reference','id':%s}".formatted(reasoning.get("id"))),
+                        input.formatted(
+                                "{'type':'reasoning','summary':[],'encrypted_content':%s}"
+                                        .formatted(reasoning.get("encrypted_content"))))) {
+            assertThat(chatOf("/v1/responses", next).getMessagesList())
+                    .as(next)
+                    .filteredOn(message -> message.getRole().equals("assistant"))
+                    .extracting(message -> message.getThought() + "|" + message.getContent())
+                    .containsExactly("I add.|It is five.");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "'content':'A','reasoning':'Hm','reasoning_content':''",
+                "'content':'A','reasoning_text':'Hm'",
+                "'content':'A','thinking':'Hm'",
+                "'content':'A','reasoning_details':[{'type':'reasoning.text','text':'Hm'}]",
+                "'content':[{'type':'thinking','thinking':'Hm'},{'type':'text','text':'A'}]",
+                "'content':[{'type':'thinking','thinking':[{'text':'Hm'}]},{'type':'text','text':'A'}]",
+                "'content':[{'type':'reasoning','text':'Hm'},{'type':'text','text':'A'}]"
+            })
+    void everySpellingOfAMessagesReasoningIsRead(String fields) {
+        String messages = "'messages':[{'role':'assistant',%s},{'role':'user','content':'Q'}]";
+        Chat chat = chatOf("/v1/chat/completions", messages.formatted(fields));
+
+        assertThat(chat.getMessages(0).getThought()).isEqualTo("Hm");
+        assertThat(chat.getMessages(0).getContent()).isEqualTo("A");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"/v1/chat/completions", "/v1/responses", "/v1/messages", "/api/chat"})
+    void reasoningIsHiddenOnRequest(String path) {
+        for (String hide :
+                List.of(
+                        "'include_reasoning':false,'thinking':{'type':'enabled'}",
+                        "'reasoning':{'exclude':true},'thinking':{'type':'enabled'}",
+                        "'thinking':{'type':'enabled','display':'omitted'}")) {
+            for (boolean stream : List.of(false, true)) {
+                String fields = "'input':'Q','messages':[{'role':'user','content':'Q'}],%s,'stream':%s";
+                assertThat(send(path, fields.formatted(hide, stream)).body())
+                        .as(hide)
+                        .contains("five.")
+                        .doesNotContain("I add");
+            }
+        }
+    }
+
+    @Test
+    void anOmittedThinkingBlockStillReachesTheNextTurn() {
+        JsonNode blocks =
+                post("/v1/messages", ",\"thinking\":{\"type\":\"adaptive\",\"display\":\"omitted\"}")
+                        .get("content");
+        assertThat(blocks.at("/0/thinking").stringValue()).isEmpty();
+
+        String next = "'messages':[{'role':'assistant','content':%s},{'role':'user','content':'N'}]";
+        assertThat(chatOf("/v1/messages", next.formatted(blocks)).getMessages(0).getThought())
+                .isEqualTo("I add.");
+    }
+
     @Test
     void aPlainCompletionIsNotParsed() {
         String body = "{\"model\":\"%s\",\"prompt\":\"x\"}".formatted(ScriptedPool.NAME);

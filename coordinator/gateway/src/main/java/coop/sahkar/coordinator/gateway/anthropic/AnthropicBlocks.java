@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.CallReader;
@@ -21,6 +22,7 @@ final class AnthropicBlocks {
 
     private final String idSuffix;
     private final boolean includeThinking;
+    private final @Nullable ReasoningCipher cipher;
     private final ArrayNode content = Json.array();
     private final StringBuilder blockText = new StringBuilder();
 
@@ -35,8 +37,10 @@ final class AnthropicBlocks {
      *
      * @param idSuffix the random part of tool call ids
      * @param includeThinking whether to include reasoning
+     * @param cipher moves the reasoning into its block's signature; null to show it
      */
-    AnthropicBlocks(String idSuffix, boolean includeThinking) {
+    AnthropicBlocks(String idSuffix, boolean includeThinking, @Nullable ReasoningCipher cipher) {
+ this.cipher = cipher;
         this.includeThinking = includeThinking;
         this.idSuffix = idSuffix;
     }
@@ -86,7 +90,9 @@ final class AnthropicBlocks {
             startBlock(block.put(THINKING, "").put(SIGNATURE, ""), events);
         }
         blockText.append(fragment);
-        addDelta("thinking_delta", THINKING, fragment, events);
+if (cipher == null) {
+addDelta("thinking_delta", THINKING, fragment, events);
+}
     }
 
     private void appendText(String fragment, List<ObjectNode> events) {
@@ -140,8 +146,10 @@ final class AnthropicBlocks {
         if (block.has("input")) {
             block.set("input", parseInput(blockText.toString()));
         } else if (block.has(THINKING)) {
-            block.put(THINKING, blockText.toString());
-            addDelta("signature_delta", SIGNATURE, "", events); // clients expect a signature
+            String reasoning = blockText.toString();
+            String signature = cipher == null ? "" : cipher.encrypt(reasoning);
+            block.put(THINKING, cipher == null ? reasoning : "").put(SIGNATURE, signature);
+            addDelta("signature_delta", SIGNATURE, signature, events); // clients expect a signature
         } else {
             block.put("text", blockText.toString());
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
@@ -41,13 +42,14 @@ final class AnthropicFormat implements ApiFormat {
      * @param rules how to recognize tool calls; null if there are no tools
      * @param includeThinking whether to include reasoning; clients expect none unless they ask for
      *     it
+     * @param cipher hides the reasoning; null to show it
      */
     AnthropicFormat(
-            String idSuffix, String model, @Nullable CallRules rules, boolean includeThinking) {
+            String idSuffix, String model, @Nullable CallRules rules, boolean includeThinking, @Nullable ReasoningCipher cipher) {
         this.idSuffix = idSuffix;
         this.model = model;
         this.rules = rules;
-        this.blocks = new AnthropicBlocks(idSuffix, includeThinking);
+        this.blocks = new AnthropicBlocks(idSuffix, includeThinking, cipher);
     }
 
     @Override

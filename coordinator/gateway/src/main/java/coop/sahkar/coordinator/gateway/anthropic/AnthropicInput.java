@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
@@ -21,13 +22,15 @@ final class AnthropicInput {
     private final ArrayNode chat;
     private final HistoryRepairs repairs;
     private final ChatReader reader;
+ private final ReasoningCipher cipher;
 
     /**
      * Creates a translator.
      *
      * @param chat the message array to append to
      */
-    AnthropicInput(ArrayNode chat, HistoryRepairs repairs) {
+    AnthropicInput(ArrayNode chat, HistoryRepairs repairs, ReasoningCipher cipher) {
+ this.cipher = cipher;
         this.chat = chat;
         this.repairs = repairs;
         this.reader = new ChatReader(repairs);
@@ -80,7 +83,7 @@ final class AnthropicInput {
             String blockPath = path + ".content[" + i + "]";
             switch (type(block)) {
                 case "tool_use" -> calls.add(toToolCall(block));
-                case "thinking" -> reasoning.append(block.path("thinking").asString(""));
+                case "thinking" -> reasoning.append(thinking(block));
                 case "redacted_thinking" -> {}
                 case "mid_conv_system" -> readSystemBlock(block, blockPath);
                 case "text", "document", "search_result", "compaction", "" ->
@@ -94,6 +97,12 @@ final class AnthropicInput {
                 .put("content", parts.text())
                 .put("reasoning_content", reasoning.toString())
                 .set("tool_calls", calls);
+    }
+
+    /** An omitted block has its text in the signature. */
+    private String thinking(JsonNode block) {
+        String text = block.path("thinking").asString("");
+        return text.isEmpty() ? cipher.decrypt(block.path("signature").asString("")) : text;
     }
 
     /** Agents put a tool's images and documents beside its result, so those are not refused. */

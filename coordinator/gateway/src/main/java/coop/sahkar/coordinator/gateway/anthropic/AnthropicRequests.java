@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -39,7 +40,7 @@ final class AnthropicRequests {
      *
      * @throws InvalidRequestException for the first error found
      */
-    static OpenAiRequest read(JsonFields fields, String requestId, long randomSeed) {
+    static OpenAiRequest read(JsonFields fields, ReasoningCipher cipher, String requestId, long randomSeed) {
         SharedParameters.mergeExtraParams(fields);
         List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.MESSAGES);
         ObjectNode chat = Json.object();
@@ -50,7 +51,7 @@ final class AnthropicRequests {
         writeStops(fields.get("stop_sequences"), chat);
         adjusted.addAll(fields.repaired());
         HistoryRepairs repairs = new HistoryRepairs();
-        AnthropicInput input = new AnthropicInput(chat.putArray("messages"), repairs);
+        AnthropicInput input = new AnthropicInput(chat.putArray("messages"), repairs, cipher);
         input.readSystem(fields.get("system"));
         input.readMessages(fields.get("messages"));
         if (repairs.anyRepaired()) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -21,9 +22,11 @@ public final class AnthropicService extends JsonService {
 
     private final SecureRandom random = new SecureRandom();
     private final CompletionDispatcher dispatcher;
+ private final ReasoningCipher cipher;
 
     public AnthropicService(CompletionDispatcher dispatcher) {
         this.dispatcher = dispatcher;
+ this.cipher = new ReasoningCipher(dispatcher.runner().pool().dashboard()::pseudonymKey);
     }
 
     /** Returns the generation request whose prompt tokens are to be counted. */
@@ -43,7 +46,7 @@ public final class AnthropicService extends JsonService {
                 .aliases()
                 .select(
                         AnthropicRequests.read(
-                                fields, RequestIds.of(context), random.nextLong(1, Long.MAX_VALUE)),
+                                fields, cipher, RequestIds.of(context), random.nextLong(1, Long.MAX_VALUE)),
                         Callers.of(context),
                         AnthropicRequests.DEFAULTS);
     }
@@ -70,7 +73,8 @@ public final class AnthropicService extends JsonService {
                             HexFormat.of().formatHex(id),
                             request.generate().getModel(),
                             request.callRules(),
-                            AnthropicRequests.wantsThinking(fields)),
+                            AnthropicRequests.wantsThinking(fields),
+ request.hidesReasoning() ? cipher : null),
                     Callers.of(context));
         } catch (InvalidRequestException invalid) {
             return AnthropicErrors.response(invalid.problem());

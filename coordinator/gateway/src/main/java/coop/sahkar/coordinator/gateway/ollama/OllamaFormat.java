@@ -34,6 +34,7 @@ final class OllamaFormat implements ApiFormat {
     private final Time time;
     private final long startNanos;
     private final boolean chat;
+    private final boolean hidesReasoning;
     private final String model;
     private final @Nullable CallRules rules;
     private final @Nullable OllamaContext conversation;
@@ -58,6 +59,7 @@ final class OllamaFormat implements ApiFormat {
             boolean chat,
             String model,
             @Nullable CallRules rules,
+ boolean hidesReasoning,
             @Nullable OllamaContext conversation,
             long id,
             Time time) {
@@ -66,6 +68,7 @@ final class OllamaFormat implements ApiFormat {
         this.chat = chat;
         this.model = model;
         this.rules = rules;
+ this.hidesReasoning = hidesReasoning;
         this.id = id;
         this.conversation = conversation;
     }
@@ -111,7 +114,7 @@ final class OllamaFormat implements ApiFormat {
     /** A tool call is sent only once it is complete. */
     private List<HttpData> toLines(OutputParser.Chunk chunk) {
         List<HttpData> lines = new ArrayList<>();
-        if (!chunk.reasoning().isEmpty()) {
+        if (!hidesReasoning && !chunk.reasoning().isEmpty()) {
             lines.add(contentLine(withThinking(line(""), chunk.reasoning())));
         }
         for (CallReader.Part part : chunk.parts()) {
@@ -140,7 +143,7 @@ final class OllamaFormat implements ApiFormat {
     }
 
     private ObjectNode withThinking(ObjectNode line, String reasoning) {
-        if (!reasoning.isEmpty()) {
+        if (!hidesReasoning && !reasoning.isEmpty()) {
             (chat ? (ObjectNode) line.get("message") : line).put("thinking", reasoning);
         }
         return line;

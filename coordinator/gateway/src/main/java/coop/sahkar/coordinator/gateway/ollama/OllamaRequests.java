@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningFields;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -119,6 +120,7 @@ final class OllamaRequests {
         }
         writeThinking(fields.get("think"), translated);
         ReasoningBudgetReader.copy(fields, translated);
+        ReasoningFields.copyHidden(fields, translated);
         writeLogprobs(fields, rawPrompt, translated);
         writeOptions(options, translated);
         writeFormat(fields.get("format"), translated);
@@ -176,7 +178,7 @@ final class OllamaRequests {
                 && !(value.isNumber() && value.asDouble(1) == 0);
     }
 
-    /** Renames Ollama's fields in place; {@link ChatReader} reads its tool calls as they are. */
+    /** Converts Ollama's images in place; {@link ChatReader} reads the other fields as they are. */
     private static JsonNode translateMessages(JsonFields fields, HistoryRepairs repairs) {
         JsonNode messages = ChatReader.requireMessages(fields.get("messages"));
         repairs.forEach(
@@ -193,9 +195,6 @@ final class OllamaRequests {
     private static void translate(ObjectNode message, String path, HistoryRepairs repairs) {
         if (!message.hasNonNull("content")) {
             message.put("content", "");
-        }
-        if (message.path("thinking").isString()) {
-            message.set("reasoning_content", message.get("thinking"));
         }
         addImages(message, path, repairs);
     }

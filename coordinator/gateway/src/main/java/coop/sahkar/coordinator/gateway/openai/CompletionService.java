@@ -205,6 +205,7 @@ public final class CompletionService extends JsonService {
                 request.choices(),
                 request.callRules(),
                 !request.prompts().others().isEmpty(),
+ request.hidesReasoning(),
                 progressEvents,
                 request.progress() ? new PromptProgress(dispatcher.runner().time()) : null);
     }

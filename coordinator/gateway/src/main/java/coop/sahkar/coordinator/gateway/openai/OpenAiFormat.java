@@ -34,6 +34,7 @@ public final class OpenAiFormat implements ApiFormat {
     private final @Nullable CallRules rules;
     private final @Nullable OutputParser[] parsers;
     private final boolean multiplePrompts;
+    private final boolean hidesReasoning;
     private final @Nullable ProgressEvents progressEvents;
     private final @Nullable PromptProgress progress;
     private CompletionJson completionJson;
@@ -49,11 +50,13 @@ public final class OpenAiFormat implements ApiFormat {
             int choices,
             @Nullable CallRules rules,
             boolean multiplePrompts,
+ boolean hidesReasoning,
             @Nullable ProgressEvents progressEvents,
             @Nullable PromptProgress progress) {
         this.progressEvents = progressEvents;
         this.progress = progress;
         this.multiplePrompts = multiplePrompts;
+ this.hidesReasoning = hidesReasoning;
         this.completionJson = completionJson;
         this.textOffsets = new int[choices];
         this.rules = rules;
@@ -140,7 +143,7 @@ public final class OpenAiFormat implements ApiFormat {
 
     private List<ObjectNode> chunks(int choice, OutputParser.Chunk parsed) {
         List<ObjectNode> chunks = new ArrayList<>();
-        if (!parsed.reasoning().isEmpty()) {
+        if (!hidesReasoning && !parsed.reasoning().isEmpty()) {
             chunks.add(completionJson.reasoningChunk(choice, parsed.reasoning()));
         }
         for (CallReader.Part part : parsed.parts()) {
@@ -191,7 +194,7 @@ public final class OpenAiFormat implements ApiFormat {
             String reasoning = parseAll(parsers[i], choice.text(), output);
             parts.add(
                     completionJson.responseChoice(
-                            i, output, reasoning, choice.finished(), logprobs));
+                            i, output, hidesReasoning ? "" : reasoning, choice.finished(), logprobs));
         }
         return HttpData.wrap(Json.bytes(completionJson.response(parts, total)));
     }

@@ -28,10 +28,6 @@ public final class ChatReader {
     /** The names that various APIs use for a text part. */
     private static final Set<String> TEXT_PART_TYPES = Set.of("text", "input_text", "output_text");
 
-    /** Reasoning parts, which are dropped from the history. */
-    private static final Set<String> REASONING_PART_TYPES =
-            Set.of("thinking", "redacted_thinking", "reasoning");
-
     private final HistoryRepairs repairs;
 
     public ChatReader(HistoryRepairs repairs) {
@@ -108,14 +104,12 @@ public final class ChatReader {
         return role;
     }
 
-    /** Providers use one of two field names, and some put structured data into the second. */
     private String reasoning(JsonFields fields, String path) {
         JsonNode content = fields.get("reasoning_content");
         if (content != null && !content.isString()) {
             repairs.refuseIfLatest(path + ".reasoning_content", "must be a string.");
         }
-        JsonNode reasoning = content != null ? content : fields.get("reasoning");
-        return reasoning != null && reasoning.isString() ? reasoning.stringValue() : "";
+        return ReasoningFields.ofMessage(fields.object());
     }
 
     private List<ChatCall> readToolCalls(JsonFields message, String path) {
@@ -223,7 +217,7 @@ public final class ChatReader {
         }
         String type = object.path("type").asString("");
         boolean assistant = role.equals(ASSISTANT);
-        if (assistant && REASONING_PART_TYPES.contains(type)) {
+        if (assistant && ReasoningFields.PART_TYPES.contains(type)) {
             return null;
         }
         String file = FilePart.TYPES.contains(type) ? FilePart.text(object) : null;

@@ -36,6 +36,7 @@ import tools.jackson.databind.JsonNode;
  * @param prompts any further prompts, and the echo and suffix settings
  * @param progress whether the stream reports prefill progress
  * @param baseGrammar the tools' grammar for older workers; null if they need or have no other
+ * @param hidesReasoning whether the response must not show the reasoning
  */
 public record OpenAiRequest(
         GenerateRequest generate,
@@ -47,7 +48,8 @@ public record OpenAiRequest(
         List<String> adjusted,
         Prompts prompts,
         boolean progress,
-        @Nullable String baseGrammar) {
+        @Nullable String baseGrammar,
+ boolean hidesReasoning) {
 
     /** The names of the output limit; the first one present counts. */
     static final List<String> MAX_TOKENS =
@@ -123,7 +125,8 @@ public record OpenAiRequest(
                 names,
                 changed,
                 progress,
-                baseGrammar);
+                baseGrammar,
+ hidesReasoning);
     }
 
     /** Returns a copy that resumes after what the client received from another coordinator. */
@@ -264,18 +267,18 @@ public record OpenAiRequest(
         readStop(fields.get("stop"), generate);
         checkIgnoredFields(fields);
         boolean stream = fields.flag("stream");
-        int choices = choices(fields, prompts.size());
         return new OpenAiRequest(
                 generate.build(),
                 chat,
                 stream,
                 includeUsage(fields),
-                choices,
+                choices(fields, prompts.size()),
                 tools.rules(),
                 adjustedFields,
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"),
-                tools.baseGrammar(textGrammar, grammar));
+                tools.baseGrammar(textGrammar, grammar),
+ ReasoningFields.isHidden(fields));
     }
 
     /** Returns the number of completions, which is one per prompt if there are several. */

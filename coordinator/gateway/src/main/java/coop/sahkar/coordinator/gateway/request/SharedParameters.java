@@ -23,6 +23,7 @@ public final class SharedParameters {
         fields.copy(TemplateKwargs.NAMES, translated);
         fields.copy(AssistantPrefill.NAMES, translated);
         ReasoningBudgetReader.copy(fields, translated);
+        ReasoningFields.copyHidden(fields, translated);
     }
 
     /** Moves llama-server's {@code extra_params} to the top level, where they take precedence. */

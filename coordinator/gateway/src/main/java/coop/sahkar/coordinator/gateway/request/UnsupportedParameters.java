@@ -133,8 +133,8 @@ public final class UnsupportedParameters {
     /** Hints, diagnostics, and variations that clients and presets send routinely. */
     private static final List<Row> REPORTED =
             List.of(
-                    row(Set.of(RESPONSES), NEVER, "include"),
-                    row(Set.of(RESPONSES), v -> v.size() == 1 && v.has("max_tokens"), "reasoning"),
+                    row(Set.of(RESPONSES), v -> v.valueStream().allMatch(oneOf("reasoning.encrypted_content")), "include"),
+                    row(Set.of(RESPONSES), v -> Set.of("max_tokens", "exclude").containsAll(v.propertyNames()), "reasoning"),
                     row(Set.of(RESPONSES), NEVER, "text.verbosity"),
                     row(GENERATION, NEVER, "reasoning_effort verbosity service_tier"),
                     row(Set.of(CHAT, COMPLETIONS), NEVER, "store"),
@@ -159,10 +159,7 @@ public final class UnsupportedParameters {
                     row(GENERATION, OFF, "preserved_tokens guided_whitespace_pattern"),
                     row(GENERATION, OFF, "structured_outputs.whitespace_pattern"),
                     row(GENERATION, OFF, "structured_outputs.disable_any_whitespace"),
-                    row(CHATS, TRUE, "include_reasoning"),
-                    row(CHATS, OFF, "reasoning.exclude"),
                     row(CHATS, oneOf("auto", "deepseek"), "reasoning_format"),
-                    row(CHATS, oneOf("summarized"), "thinking.display"),
                     // Diagnostics.
                     row(GENERATION, OFF, "verbose timings_per_token return_prompt_text"),
                     row(GENERATION, OFF, "return_token_offsets return_weight_versions"),

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import java.util.ArrayList;
+import coop.sahkar.coordinator.gateway.request.ReasoningFields;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -14,19 +17,26 @@ import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Translates the {@code input} of a {@code /v1/responses} request into chat messages. Consecutive
- * tool calls, and the assistant text before them, become one message.
+ * tool calls, and the reasoning and assistant text before them, become one message.
  *
  * <p>A conversation may have started at another provider, with tools that this gateway lacks. Their
  * calls and results are kept as function calls; items internal to that provider are dropped.
  */
 final class ResponseInput {
+    static final String REASONING_FIELD = "reasoning_content";
+
+    private static final String ASSISTANT = "assistant";
     private static final String CALL_SUFFIX = "_call";
     private static final String FUNCTION_CALL = "function" + CALL_SUFFIX;
 
     private final ArrayNode messages;
     private final ResponseTools tools;
+    private final ReasoningCipher cipher;
     private final HistoryRepairs repairs = new HistoryRepairs();
     private final ChatReader reader = new ChatReader(repairs);
+
+    /** Reasoning that belongs to the next assistant text or tool call. */
+    private final List<String> pendingReasoning = new ArrayList<>();
 
     /**
      * Creates a translator.
@@ -34,7 +44,8 @@ final class ResponseInput {
      * @param messages the earlier messages, to append to
      * @param tools maps the caller's tool names to the chat's
      */
-    ResponseInput(ArrayNode messages, ResponseTools tools) {
+    ResponseInput(ArrayNode messages, ResponseTools tools, ReasoningCipher cipher) {
+ this.cipher = cipher;
         this.messages = messages;
         this.tools = tools;
     }
@@ -52,6 +63,7 @@ final class ResponseInput {
         }
         if (input.isArray()) {
             repairs.forEach(input, "input", this::readItem);
+ flushReasoning();
         } else {
             messages.addObject()
                     .put("role", "user")
@@ -67,7 +79,7 @@ final class ResponseInput {
         } else if (type.equals("message") && (item.has("role") || item.has("content"))) {
             String role = reader.role(item, path);
             MessageContent content = reader.content(item.get("content"), path + ".content", role);
-            messages.addObject().put("role", role).set("content", content.toJson());
+            addMessage(role).set("content", content.toJson());
         } else if (type.endsWith(CALL_SUFFIX + "_output")) {
             addToolResult(item, path);
         } else if (type.equals(FUNCTION_CALL)
@@ -75,9 +87,50 @@ final class ResponseInput {
             addToolCall(item, type);
         } else if (type.endsWith(CALL_SUFFIX) || type.startsWith("mcp_")) {
             repairs.markRepaired();
-        } else if (!type.equals("reasoning")) { // reasoning from earlier responses is dropped
+        } else if (type.equals("reasoning")) {
+            readReasoning(item);
+        } else {
             unsupported(path);
         }
+    }
+
+    /** Clients send back the text, its encrypted form or a summary. */
+    private void readReasoning(ObjectNode item) {
+        String encrypted = item.path("encrypted_content").asString("");
+        String text = ReasoningFields.text(item.path("content"));
+        if (text.isEmpty()) {
+            text = cipher.decrypt(encrypted);
+        }
+        if (text.isEmpty()) {
+            text = ReasoningFields.text(item.path("summary"));
+        }
+        if (!text.isEmpty()) {
+            pendingReasoning.add(text);
+        } else if (!encrypted.isEmpty()) {
+            repairs.markRepaired();
+        }
+    }
+
+    private ObjectNode addMessage(String role) {
+        if (!role.equals(ASSISTANT)) {
+            flushReasoning();
+        }
+        return takeReasoning(messages.addObject().put("role", role));
+    }
+
+    /** A response that reached its token limit may consist of reasoning alone. */
+    private void flushReasoning() {
+        if (!pendingReasoning.isEmpty()) {
+            addMessage(ASSISTANT);
+        }
+    }
+
+    private ObjectNode takeReasoning(ObjectNode message) {
+        if (!pendingReasoning.isEmpty()) {
+            message.put(REASONING_FIELD, String.join("\n\n", pendingReasoning));
+            pendingReasoning.clear();
+        }
+        return message;
     }
 
     private void unsupported(String path) {
@@ -95,9 +148,11 @@ final class ResponseInput {
         ObjectNode call = Json.object().set("id", item.get("call_id"));
         call.putObject("function").put("name", name).set("arguments", arguments(item));
         JsonNode last = messages.isEmpty() ? Json.object() : messages.get(messages.size() - 1);
-        boolean appendToLast = last.path("role").asString("").equals("assistant");
+        boolean appendToLast =
+                last.path("role").asString("").equals(ASSISTANT)
+                        && (pendingReasoning.isEmpty() || !last.has(REASONING_FIELD));
         ObjectNode message =
-                appendToLast ? (ObjectNode) last : messages.addObject().put("role", "assistant");
+                appendToLast ? takeReasoning((ObjectNode) last) : addMessage(ASSISTANT);
         message.withArray("/tool_calls").add(call);
     }
 
@@ -114,8 +169,7 @@ final class ResponseInput {
     private void addToolResult(ObjectNode item, String path) {
         JsonNode output = item.path("output");
         boolean isJson = output.isObject() && !output.has("type");
-        messages.addObject()
-                .put("role", "tool")
+        addMessage("tool")
                 .set(
                         "content",
                         isJson

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.OutputParser;
@@ -26,7 +27,10 @@ final class ResponseItems {
 
     private final String idBase;
     private final ResponseTools tools;
+ private final boolean hidesReasoning;
+ private final @Nullable ReasoningCipher cipher;
     private final ArrayNode output = Json.array();
+    private final StringBuilder fullReasoning = new StringBuilder();
     private final StringBuilder fullText = new StringBuilder();
     private final ArrayNode toolCalls = Json.array();
     private final StringBuilder itemText = new StringBuilder();
@@ -39,8 +43,11 @@ final class ResponseItems {
      *
      * @param idBase the random part of item ids
      * @param tools maps the chat's tool names back to the caller's
+     * @param cipher produces {@code encrypted_content}; null for none
      */
-    ResponseItems(String idBase, ResponseTools tools) {
+    ResponseItems(String idBase, ResponseTools tools, boolean hidesReasoning, @Nullable ReasoningCipher cipher) {
+ this.hidesReasoning = hidesReasoning;
+ this.cipher = cipher;
         this.idBase = idBase;
         this.tools = tools;
     }
@@ -88,6 +95,9 @@ final class ResponseItems {
         if (toolCalls.isEmpty() || !fullText.isEmpty()) {
             message.put("content", fullText.toString());
         }
+        if (!fullReasoning.isEmpty()) {
+ message.put(ResponseInput.REASONING_FIELD, fullReasoning.toString());
+}
         if (!toolCalls.isEmpty()) {
             message.set("tool_calls", toolCalls);
         }
@@ -104,8 +114,21 @@ final class ResponseItems {
             addItem(item, events);
         }
         itemText.append(fragment);
+        fullReasoning.append(fragment);
+        if (!hidesReasoning) {
         events.add(
                 new Event("response.reasoning_text.delta", contentFields().put("delta", fragment)));
+        }
+    }
+
+    private void closeReasoning(ObjectNode item, String text, List<Event> events) {
+        if (cipher != null) {
+            item.put("encrypted_content", cipher.encrypt(text));
+        }
+        if (!hidesReasoning) {
+            item.withArray("/content").addObject().put("type", "reasoning_text").put("text", text);
+            events.add(new Event("response.reasoning_text.done", contentFields().put("text", text)));
+        }
     }
 
     private void appendText(String fragment, List<Event> events) {
@@ -186,13 +209,7 @@ final class ResponseItems {
                             "response.function_call_arguments.done",
                             done.put("arguments", content)));
         } else if (isReasoning(item)) {
-            item.withArray("/content")
-                    .addObject()
-                    .put("type", "reasoning_text")
-                    .put("text", content);
-            events.add(
-                    new Event(
-                            "response.reasoning_text.done", contentFields().put("text", content)));
+closeReasoning(item, content, events);
         } else {
             item.withArray("/content").add(textPart(content));
             ObjectNode done = contentFields().put("text", content);

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.responses;
 
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -40,6 +41,7 @@ record ResponseRequest(
     static ResponseRequest read(
             JsonFields fields,
             ResponseStore.@Nullable StoredResponse previous,
+ ReasoningCipher cipher,
             String requestId,
             long randomSeed) {
         SharedParameters.mergeExtraParams(fields);
@@ -53,7 +55,7 @@ record ResponseRequest(
         if (previous != null) {
             history.addAll(previous.messages().deepCopy());
         }
-        boolean inputRepaired = new ResponseInput(history, tools).read(fields.get("input"));
+        boolean inputRepaired = new ResponseInput(history, tools, cipher).read(fields.get("input"));
         ObjectNode chat = Json.object();
         fields.copy(COPIED_FIELDS, chat);
         SharedParameters.copy(fields, chat);
@@ -99,6 +101,12 @@ record ResponseRequest(
         } catch (InvalidRequestException invalid) {
             throw withResponsesFieldNames(invalid.problem());
         }
+    }
+
+    /** Whether reasoning items have {@code encrypted_content}; hidden ones always do. */
+    boolean encryptsReasoning() {
+        return request.hidesReasoning()
+                || fields.object().path("include").valueStream().anyMatch(name -> name.asString("").equals("reasoning.encrypted_content"));
     }
 
     /** True if the client allows truncation of an input that is too long. */

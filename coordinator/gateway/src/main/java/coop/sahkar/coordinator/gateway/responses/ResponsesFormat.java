@@ -43,7 +43,7 @@ final class ResponsesFormat implements ApiFormat {
      *
      * @param id the response id
      * @param request the request's fields
-     * @param tools maps the chat's tool names back to the caller's
+     * @param items the output, still empty
      * @param rules how to recognize tool calls; null if there are no tools
      * @param onComplete receives the finished response and its output as a chat message
      */
@@ -51,10 +51,10 @@ final class ResponsesFormat implements ApiFormat {
             String id,
             long createdSeconds,
             JsonFields request,
-            ResponseTools tools,
+            ResponseItems items,
             @Nullable CallRules rules,
             BiConsumer<ObjectNode, ObjectNode> onComplete) {
-        this.items = new ResponseItems(id.replaceFirst("resp_", ""), tools);
+        this.items = items;
         this.rules = rules;
         this.envelope = envelope(id, createdSeconds, request);
         this.onComplete = onComplete;

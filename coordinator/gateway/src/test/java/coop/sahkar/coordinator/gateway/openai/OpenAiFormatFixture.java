@@ -9,6 +9,6 @@ public final class OpenAiFormatFixture {
 
     public static OpenAiFormat of(
             CompletionJson completionJson, int choices, @Nullable CallRules rules) {
-        return new OpenAiFormat(completionJson, choices, rules, false, null, null);
+        return new OpenAiFormat(completionJson, choices, rules, false, false, null, null);
     }
 }
