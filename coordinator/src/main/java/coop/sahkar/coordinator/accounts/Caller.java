@@ -208,7 +208,20 @@ public record Caller(
     }
 
     public Caller withCache(CacheOptions options) {
-        return new Caller(account, name, authenticated, role, tier, key, reason, servedBy, servedByDefault, suspension, node, local, options);
+        return new Caller(
+                account,
+                name,
+                authenticated,
+                role,
+                tier,
+                key,
+                reason,
+                servedBy,
+                servedByDefault,
+                suspension,
+                node,
+                local,
+                options);
     }
 
     static Caller anonymous(String address, Tier tier) {

@@ -113,9 +113,9 @@ class ReasoningOutputTest {
                 "'summary':[{'type':'summary_text','text':'S'}],'content':[{'text':'Hm'}]",
                 "'summary':[{'type':'summary_text','text':'Hm'}],'content':null",
                 "'summary':[{'text':'Hm'}],'encrypted_content':'foreign'",
-"'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.AAAA'",
-"'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.!'",
-"'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'"
+                "'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.AAAA'",
+                "'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.!'",
+                "'summary':[{'text':'Hm'}],'encrypted_content':'sahkar1.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA'"
             })
     void reasoningItemsGiveTheSameChatAsChatCompletions(String reasoning) {
         String messages =
@@ -158,11 +158,13 @@ class ReasoningOutputTest {
         assertThat(body.contains("I add")).isEqualTo(shown);
         JsonNode response =
                 stream
-                        ? Caller.JSON.readTree(body.substring(body.lastIndexOf("data:") + 5))
+                        ? Caller.JSON
+                                .readTree(body.substring(body.lastIndexOf("data:") + 5))
                                 .get("response")
                         : Caller.JSON.readTree(body);
         JsonNode reasoning = response.at("/output/0");
-        String input = "'input':[%s," + response.at("/output/1") + ",{'role':'user','content':'N'}]";
+        String input =
+                "'input':[%s," + response.at("/output/1") + ",{'role':'user','content':'N'}]";
 
         for (String next :
                 List.of(
@@ -193,8 +195,9 @@ class ReasoningOutputTest {
                 "'content':[{'type':'reasoning','text':'Hm'},{'type':'text','text':'A'}]"
             })
     void everySpellingOfAMessagesReasoningIsRead(String fields) {
-        String messages = "'messages':[{'role':'assistant',%s},{'role':'user','content':'Q'}]";
-        Chat chat = chatOf("/v1/chat/completions", messages.formatted(fields));
+        String messages =
+                "'messages':[{'role':'assistant'," + fields + "},{'role':'user','content':'Q'}]";
+        Chat chat = chatOf("/v1/chat/completions", messages);
 
         assertThat(chat.getMessages(0).getThought()).isEqualTo("Hm");
         assertThat(chat.getMessages(0).getContent()).isEqualTo("A");
@@ -209,8 +212,9 @@ class ReasoningOutputTest {
                         "'reasoning':{'exclude':true},'thinking':{'type':'enabled'}",
                         "'thinking':{'type':'enabled','display':'omitted'}")) {
             for (boolean stream : List.of(false, true)) {
-                String fields = "'input':'Q','messages':[{'role':'user','content':'Q'}],%s,'stream':%s";
-                assertThat(send(path, fields.formatted(hide, stream)).body())
+                String fields =
+                        "'input':'Q','messages':[{'role':'user','content':'Q'}],'stream':" + stream;
+                assertThat(send(path, fields + "," + hide).body())
                         .as(hide)
                         .contains("five.")
                         .doesNotContain("I add");
@@ -221,13 +225,16 @@ class ReasoningOutputTest {
     @Test
     void anOmittedThinkingBlockStillReachesTheNextTurn() {
         JsonNode blocks =
-                post("/v1/messages", ",\"thinking\":{\"type\":\"adaptive\",\"display\":\"omitted\"}")
+                post(
+                                "/v1/messages",
+                                ",\"thinking\":{\"type\":\"adaptive\",\"display\":\"omitted\"}")
                         .get("content");
         assertThat(blocks.at("/0/thinking").stringValue()).isEmpty();
 
-        String next = "'messages':[{'role':'assistant','content':%s},{'role':'user','content':'N'}]";
-        assertThat(chatOf("/v1/messages", next.formatted(blocks)).getMessages(0).getThought())
-                .isEqualTo("I add.");
+        String next =
+                "'messages':[{'role':'assistant','content':%s},{'role':'user','content':'N'}]"
+                        .formatted(blocks);
+        assertThat(chatOf("/v1/messages", next).getMessages(0).getThought()).isEqualTo("I add.");
     }
 
     @Test

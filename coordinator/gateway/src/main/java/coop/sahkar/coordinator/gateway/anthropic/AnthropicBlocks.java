@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.OutputParser;
 import java.nio.charset.StandardCharsets;
@@ -40,7 +40,7 @@ final class AnthropicBlocks {
      * @param cipher moves the reasoning into its block's signature; null to show it
      */
     AnthropicBlocks(String idSuffix, boolean includeThinking, @Nullable ReasoningCipher cipher) {
- this.cipher = cipher;
+        this.cipher = cipher;
         this.includeThinking = includeThinking;
         this.idSuffix = idSuffix;
     }
@@ -90,9 +90,9 @@ final class AnthropicBlocks {
             startBlock(block.put(THINKING, "").put(SIGNATURE, ""), events);
         }
         blockText.append(fragment);
-if (cipher == null) {
-addDelta("thinking_delta", THINKING, fragment, events);
-}
+        if (cipher == null) {
+            addDelta("thinking_delta", THINKING, fragment, events);
+        }
     }
 
     private void appendText(String fragment, List<ObjectNode> events) {

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
@@ -8,6 +7,7 @@ import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.http.AnthropicErrors;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.OutputParser;
 import coop.sahkar.proto.Problem;
@@ -45,7 +45,11 @@ final class AnthropicFormat implements ApiFormat {
      * @param cipher hides the reasoning; null to show it
      */
     AnthropicFormat(
-            String idSuffix, String model, @Nullable CallRules rules, boolean includeThinking, @Nullable ReasoningCipher cipher) {
+            String idSuffix,
+            String model,
+            @Nullable CallRules rules,
+            boolean includeThinking,
+            @Nullable ReasoningCipher cipher) {
         this.idSuffix = idSuffix;
         this.model = model;
         this.rules = rules;

@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -22,7 +22,7 @@ final class AnthropicInput {
     private final ArrayNode chat;
     private final HistoryRepairs repairs;
     private final ChatReader reader;
- private final ReasoningCipher cipher;
+    private final ReasoningCipher cipher;
 
     /**
      * Creates a translator.
@@ -30,7 +30,7 @@ final class AnthropicInput {
      * @param chat the message array to append to
      */
     AnthropicInput(ArrayNode chat, HistoryRepairs repairs, ReasoningCipher cipher) {
- this.cipher = cipher;
+        this.cipher = cipher;
         this.chat = chat;
         this.repairs = repairs;
         this.reader = new ChatReader(repairs);

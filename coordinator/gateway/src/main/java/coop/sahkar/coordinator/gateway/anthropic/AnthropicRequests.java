@@ -1,12 +1,12 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.request.AssistantPrefill;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.request.ResponseFormat;
 import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.TemplateKwargs;
@@ -40,7 +40,8 @@ final class AnthropicRequests {
      *
      * @throws InvalidRequestException for the first error found
      */
-    static OpenAiRequest read(JsonFields fields, ReasoningCipher cipher, String requestId, long randomSeed) {
+    static OpenAiRequest read(
+            JsonFields fields, ReasoningCipher cipher, String requestId, long randomSeed) {
         SharedParameters.mergeExtraParams(fields);
         List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.MESSAGES);
         ObjectNode chat = Json.object();

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.anthropic;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -12,6 +11,7 @@ import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
@@ -22,11 +22,11 @@ public final class AnthropicService extends JsonService {
 
     private final SecureRandom random = new SecureRandom();
     private final CompletionDispatcher dispatcher;
- private final ReasoningCipher cipher;
+    private final ReasoningCipher cipher;
 
     public AnthropicService(CompletionDispatcher dispatcher) {
         this.dispatcher = dispatcher;
- this.cipher = new ReasoningCipher(dispatcher.runner().pool().dashboard()::pseudonymKey);
+        this.cipher = new ReasoningCipher(dispatcher.runner().pool().dashboard()::pseudonymKey);
     }
 
     /** Returns the generation request whose prompt tokens are to be counted. */
@@ -46,7 +46,10 @@ public final class AnthropicService extends JsonService {
                 .aliases()
                 .select(
                         AnthropicRequests.read(
-                                fields, cipher, RequestIds.of(context), random.nextLong(1, Long.MAX_VALUE)),
+                                fields,
+                                cipher,
+                                RequestIds.of(context),
+                                random.nextLong(1, Long.MAX_VALUE)),
                         Callers.of(context),
                         AnthropicRequests.DEFAULTS);
     }
@@ -74,7 +77,7 @@ public final class AnthropicService extends JsonService {
                             request.generate().getModel(),
                             request.callRules(),
                             AnthropicRequests.wantsThinking(fields),
- request.hidesReasoning() ? cipher : null),
+                            request.hidesReasoning() ? cipher : null),
                     Callers.of(context));
         } catch (InvalidRequestException invalid) {
             return AnthropicErrors.response(invalid.problem());

@@ -220,7 +220,7 @@ public final class GenerationRunner implements AutoCloseable {
 
     private boolean isCacheable(Caller caller, GenerateRequest request) {
         return pool.sessionCacheMillis() > 0
- && caller.cache().enabled()
+                && caller.cache().enabled()
                 && !request.hasBatch()
                 && !request.getSampling().getEmbedding();
     }

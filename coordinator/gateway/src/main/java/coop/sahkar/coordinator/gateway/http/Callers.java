@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.gateway.http;
 
-import coop.sahkar.coordinator.accounts.CacheOptions;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.RequestHeaders;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.accounts.CacheOptions;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;

@@ -1,8 +1,5 @@
 package coop.sahkar.coordinator.gateway.http;
 
-import coop.sahkar.coordinator.gateway.core.RequestBody;
-import coop.sahkar.coordinator.gateway.core.JsonFields;
-import coop.sahkar.coordinator.gateway.core.Json;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.AggregationOptions;
@@ -17,6 +14,9 @@ import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.core.JsonFields;
+import coop.sahkar.coordinator.gateway.core.RequestBody;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Locale;
@@ -149,7 +149,10 @@ public abstract class JsonService implements HttpService {
         return false;
     }
 
-    /** Whether {@code served_by} and the cache options apply. True by default, so that no new endpoint ignores them. */
+    /**
+     * Whether {@code served_by} and the cache options apply. True by default, so that no new
+     * endpoint ignores them.
+     */
     protected boolean usesWorkers() {
         return true;
     }

@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.gateway.image;
 
-import coop.sahkar.coordinator.accounts.Caller;
 import com.google.common.util.concurrent.Striped;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
@@ -308,8 +308,8 @@ public final class ChatImages {
                         ImageDecoder.decode(
                                 slot.image().getFile(), key.lowDetail(), key.maxBytes());
                 if (Callers.of(context).cache().enabled()) {
-cache.put(key, pixels);
-}
+                    cache.put(key, pixels);
+                }
                 return Optional.of(pixels);
             } catch (UnreadableImageException unreadable) {
                 refuseIfStrict(slot, unreadable);

@@ -59,7 +59,7 @@ final class OllamaFormat implements ApiFormat {
             boolean chat,
             String model,
             @Nullable CallRules rules,
- boolean hidesReasoning,
+            boolean hidesReasoning,
             @Nullable OllamaContext conversation,
             long id,
             Time time) {
@@ -68,7 +68,7 @@ final class OllamaFormat implements ApiFormat {
         this.chat = chat;
         this.model = model;
         this.rules = rules;
- this.hidesReasoning = hidesReasoning;
+        this.hidesReasoning = hidesReasoning;
         this.id = id;
         this.conversation = conversation;
     }

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.ollama;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningFields;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -11,6 +10,7 @@ import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.ReasoningBudgetReader;
+import coop.sahkar.coordinator.gateway.request.ReasoningFields;
 import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters.Endpoint;

@@ -124,7 +124,7 @@ public final class OllamaService extends JsonService {
                         operation == Operation.CHAT,
                         ModelNames.of(request.generate().getModel()),
                         request.callRules(),
- request.hidesReasoning(),
+                        request.hidesReasoning(),
                         conversation,
                         random.nextLong(),
                         time);
@@ -138,7 +138,13 @@ public final class OllamaService extends JsonService {
         GenerationRunner runner = dispatcher.runner();
         OllamaFormat format =
                 new OllamaFormat(
-                        operation == Operation.CHAT, model.getName(), null, false, null, 0, runner.time());
+                        operation == Operation.CHAT,
+                        model.getName(),
+                        null,
+                        false,
+                        null,
+                        0,
+                        runner.time());
         long keepAliveMillis = KeepAlive.millis(fields).orElse(ModelUsage.NO_KEEP_ALIVE);
         ModelDemand demand = runner.pool().demand();
         demand.onStart(model.getModelId(), keepAliveMillis);

@@ -205,7 +205,7 @@ public final class CompletionService extends JsonService {
                 request.choices(),
                 request.callRules(),
                 !request.prompts().others().isEmpty(),
- request.hidesReasoning(),
+                request.hidesReasoning(),
                 progressEvents,
                 request.progress() ? new PromptProgress(dispatcher.runner().time()) : null);
     }

@@ -50,13 +50,13 @@ public final class OpenAiFormat implements ApiFormat {
             int choices,
             @Nullable CallRules rules,
             boolean multiplePrompts,
- boolean hidesReasoning,
+            boolean hidesReasoning,
             @Nullable ProgressEvents progressEvents,
             @Nullable PromptProgress progress) {
         this.progressEvents = progressEvents;
         this.progress = progress;
         this.multiplePrompts = multiplePrompts;
- this.hidesReasoning = hidesReasoning;
+        this.hidesReasoning = hidesReasoning;
         this.completionJson = completionJson;
         this.textOffsets = new int[choices];
         this.rules = rules;
@@ -194,7 +194,11 @@ public final class OpenAiFormat implements ApiFormat {
             String reasoning = parseAll(parsers[i], choice.text(), output);
             parts.add(
                     completionJson.responseChoice(
-                            i, output, hidesReasoning ? "" : reasoning, choice.finished(), logprobs));
+                            i,
+                            output,
+                            hidesReasoning ? "" : reasoning,
+                            choice.finished(),
+                            logprobs));
         }
         return HttpData.wrap(Json.bytes(completionJson.response(parts, total)));
     }

@@ -49,7 +49,7 @@ public record OpenAiRequest(
         Prompts prompts,
         boolean progress,
         @Nullable String baseGrammar,
- boolean hidesReasoning) {
+        boolean hidesReasoning) {
 
     /** The names of the output limit; the first one present counts. */
     static final List<String> MAX_TOKENS =
@@ -126,7 +126,7 @@ public record OpenAiRequest(
                 changed,
                 progress,
                 baseGrammar,
- hidesReasoning);
+                hidesReasoning);
     }
 
     /** Returns a copy that resumes after what the client received from another coordinator. */
@@ -278,7 +278,7 @@ public record OpenAiRequest(
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"),
                 tools.baseGrammar(textGrammar, grammar),
- ReasoningFields.isHidden(fields));
+                ReasoningFields.isHidden(fields));
     }
 
     /** Returns the number of completions, which is one per prompt if there are several. */

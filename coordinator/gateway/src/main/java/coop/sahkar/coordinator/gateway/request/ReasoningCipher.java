@@ -35,7 +35,8 @@ public final class ReasoningCipher {
         byte[] nonce = new byte[NONCE_BYTES];
         random.nextBytes(nonce);
         try {
-            byte[] encrypted = cipher(Cipher.ENCRYPT_MODE, nonce).doFinal(reasoning.getBytes(UTF_8));
+            byte[] encrypted =
+                    cipher(Cipher.ENCRYPT_MODE, nonce).doFinal(reasoning.getBytes(UTF_8));
             return PREFIX + Base64.getEncoder().encodeToString(Bytes.concat(nonce, encrypted));
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("every JVM must support AES-GCM", e);
@@ -53,7 +54,8 @@ public final class ReasoningCipher {
                 return "";
             }
             Cipher cipher = cipher(Cipher.DECRYPT_MODE, bytes);
-            return new String(cipher.doFinal(bytes, NONCE_BYTES, bytes.length - NONCE_BYTES), UTF_8);
+            return new String(
+                    cipher.doFinal(bytes, NONCE_BYTES, bytes.length - NONCE_BYTES), UTF_8);
         } catch (IllegalArgumentException | AEADBadTagException _) {
             return "";
         } catch (GeneralSecurityException e) {

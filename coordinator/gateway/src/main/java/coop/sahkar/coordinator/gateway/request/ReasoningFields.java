@@ -40,7 +40,12 @@ public final class ReasoningFields {
     /** Returns an assistant message's reasoning from the first field that has any. */
     static String ofMessage(JsonNode message) {
         Stream<String> fields =
-                Stream.of("reasoning_content", "reasoning", "reasoning_text", "thinking", "reasoning_details")
+                Stream.of(
+                                "reasoning_content",
+                                "reasoning",
+                                "reasoning_text",
+                                "thinking",
+                                "reasoning_details")
                         .map(name -> text(message.path(name)));
         String parts =
                 message.path("content")

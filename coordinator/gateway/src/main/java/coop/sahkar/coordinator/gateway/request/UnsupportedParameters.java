@@ -133,8 +133,14 @@ public final class UnsupportedParameters {
     /** Hints, diagnostics, and variations that clients and presets send routinely. */
     private static final List<Row> REPORTED =
             List.of(
-                    row(Set.of(RESPONSES), v -> v.valueStream().allMatch(oneOf("reasoning.encrypted_content")), "include"),
-                    row(Set.of(RESPONSES), v -> Set.of("max_tokens", "exclude").containsAll(v.propertyNames()), "reasoning"),
+                    row(
+                            Set.of(RESPONSES),
+                            v -> v.valueStream().allMatch(oneOf("reasoning.encrypted_content")),
+                            "include"),
+                    row(
+                            Set.of(RESPONSES),
+                            v -> Set.of("max_tokens", "exclude").containsAll(v.propertyNames()),
+                            "reasoning"),
                     row(Set.of(RESPONSES), NEVER, "text.verbosity"),
                     row(GENERATION, NEVER, "reasoning_effort verbosity service_tier"),
                     row(Set.of(CHAT, COMPLETIONS), NEVER, "store"),

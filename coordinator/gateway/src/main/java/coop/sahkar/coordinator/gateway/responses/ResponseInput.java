@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import java.util.ArrayList;
-import coop.sahkar.coordinator.gateway.request.ReasoningFields;
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.request.ChatReader;
 import coop.sahkar.coordinator.gateway.request.HistoryRepairs;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
+import coop.sahkar.coordinator.gateway.request.ReasoningFields;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -45,7 +45,7 @@ final class ResponseInput {
      * @param tools maps the caller's tool names to the chat's
      */
     ResponseInput(ArrayNode messages, ResponseTools tools, ReasoningCipher cipher) {
- this.cipher = cipher;
+        this.cipher = cipher;
         this.messages = messages;
         this.tools = tools;
     }
@@ -63,7 +63,7 @@ final class ResponseInput {
         }
         if (input.isArray()) {
             repairs.forEach(input, "input", this::readItem);
- flushReasoning();
+            flushReasoning();
         } else {
             messages.addObject()
                     .put("role", "user")

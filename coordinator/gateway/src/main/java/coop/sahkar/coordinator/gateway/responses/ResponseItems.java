@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.OutputParser;
 import java.util.ArrayList;
@@ -27,8 +27,8 @@ final class ResponseItems {
 
     private final String idBase;
     private final ResponseTools tools;
- private final boolean hidesReasoning;
- private final @Nullable ReasoningCipher cipher;
+    private final boolean hidesReasoning;
+    private final @Nullable ReasoningCipher cipher;
     private final ArrayNode output = Json.array();
     private final StringBuilder fullReasoning = new StringBuilder();
     private final StringBuilder fullText = new StringBuilder();
@@ -45,9 +45,13 @@ final class ResponseItems {
      * @param tools maps the chat's tool names back to the caller's
      * @param cipher produces {@code encrypted_content}; null for none
      */
-    ResponseItems(String idBase, ResponseTools tools, boolean hidesReasoning, @Nullable ReasoningCipher cipher) {
- this.hidesReasoning = hidesReasoning;
- this.cipher = cipher;
+    ResponseItems(
+            String idBase,
+            ResponseTools tools,
+            boolean hidesReasoning,
+            @Nullable ReasoningCipher cipher) {
+        this.hidesReasoning = hidesReasoning;
+        this.cipher = cipher;
         this.idBase = idBase;
         this.tools = tools;
     }
@@ -96,8 +100,8 @@ final class ResponseItems {
             message.put("content", fullText.toString());
         }
         if (!fullReasoning.isEmpty()) {
- message.put(ResponseInput.REASONING_FIELD, fullReasoning.toString());
-}
+            message.put(ResponseInput.REASONING_FIELD, fullReasoning.toString());
+        }
         if (!toolCalls.isEmpty()) {
             message.set("tool_calls", toolCalls);
         }
@@ -116,8 +120,10 @@ final class ResponseItems {
         itemText.append(fragment);
         fullReasoning.append(fragment);
         if (!hidesReasoning) {
-        events.add(
-                new Event("response.reasoning_text.delta", contentFields().put("delta", fragment)));
+            events.add(
+                    new Event(
+                            "response.reasoning_text.delta",
+                            contentFields().put("delta", fragment)));
         }
     }
 
@@ -127,7 +133,8 @@ final class ResponseItems {
         }
         if (!hidesReasoning) {
             item.withArray("/content").addObject().put("type", "reasoning_text").put("text", text);
-            events.add(new Event("response.reasoning_text.done", contentFields().put("text", text)));
+            events.add(
+                    new Event("response.reasoning_text.done", contentFields().put("text", text)));
         }
     }
 
@@ -209,7 +216,7 @@ final class ResponseItems {
                             "response.function_call_arguments.done",
                             done.put("arguments", content)));
         } else if (isReasoning(item)) {
-closeReasoning(item, content, events);
+            closeReasoning(item, content, events);
         } else {
             item.withArray("/content").add(textPart(content));
             ObjectNode done = contentFields().put("text", content);

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.coordinator.gateway.request.ResponseFormat;
 import coop.sahkar.coordinator.gateway.request.SharedParameters;
 import coop.sahkar.coordinator.gateway.request.UnsupportedParameters;
@@ -41,7 +41,7 @@ record ResponseRequest(
     static ResponseRequest read(
             JsonFields fields,
             ResponseStore.@Nullable StoredResponse previous,
- ReasoningCipher cipher,
+            ReasoningCipher cipher,
             String requestId,
             long randomSeed) {
         SharedParameters.mergeExtraParams(fields);
@@ -106,7 +106,10 @@ record ResponseRequest(
     /** Whether reasoning items have {@code encrypted_content}; hidden ones always do. */
     boolean encryptsReasoning() {
         return request.hidesReasoning()
-                || fields.object().path("include").valueStream().anyMatch(name -> name.asString("").equals("reasoning.encrypted_content"));
+                || fields.object()
+                        .path("include")
+                        .valueStream()
+                        .anyMatch(name -> name.asString("").equals("reasoning.encrypted_content"));
     }
 
     /** True if the client allows truncation of an input that is too long. */

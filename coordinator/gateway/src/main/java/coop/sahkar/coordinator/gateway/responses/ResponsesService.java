@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.responses;
 
-import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpRequest;
@@ -19,6 +18,7 @@ import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.time.Time;
@@ -42,13 +42,13 @@ public final class ResponsesService extends JsonService {
     private final ResponseStore store = new ResponseStore();
     private final CompletionDispatcher dispatcher;
     private final Time time;
- private final ReasoningCipher cipher;
+    private final ReasoningCipher cipher;
     private final Forwarder forwarder;
 
     public ResponsesService(CompletionDispatcher dispatcher, Forwarder forwarder) {
         this.forwarder = forwarder;
         this.dispatcher = dispatcher;
- this.cipher = new ReasoningCipher(dispatcher.runner().pool().dashboard()::pseudonymKey);
+        this.cipher = new ReasoningCipher(dispatcher.runner().pool().dashboard()::pseudonymKey);
         this.time = dispatcher.runner().time();
     }
 
@@ -139,7 +139,7 @@ public final class ResponsesService extends JsonService {
                 ResponseRequest.read(
                         fields,
                         previousResponse(fields, caller),
- cipher,
+                        cipher,
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
         OpenAiRequest selected = dispatcher.aliases().select(parsed.request(), caller);
@@ -219,7 +219,11 @@ public final class ResponsesService extends JsonService {
                 id,
                 now / 1_000,
                 request.fields(),
-                new ResponseItems(id.replaceFirst("resp_", ""), request.tools(), request.request().hidesReasoning(), request.encryptsReasoning() ? cipher : null),
+                new ResponseItems(
+                        id.replaceFirst("resp_", ""),
+                        request.tools(),
+                        request.request().hidesReasoning(),
+                        request.encryptsReasoning() ? cipher : null),
                 request.request().callRules(),
                 (response, message) -> {
                     if (request.store()) {
