@@ -158,6 +158,9 @@ class DonorControlsIT {
             assertThat(pool.statusOf("worker-2").getStoredBytesMap()).isEmpty();
 
             Pool.succeeded(pool.asDonor(DONOR, "limits", "--models", "tinny"));
+            await().untilAsserted(() ->
+                    assertThat(pool.asDonor(DONOR, "limits").err())
+                            .contains("'tinny' matches no model", "did you mean sahkar-tiny"));
             await("the reason for the outage")
                     .until(() ->
                             pool.status()

@@ -4,6 +4,7 @@ import com.google.common.base.CharMatcher;
 import com.google.common.base.Splitter;
 import java.util.List;
 import java.util.Locale;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 
 /**
@@ -40,10 +41,11 @@ public record ModelFilter(List<String> allowed, List<String> refused) {
     /**
      * Parses a list as people type it.
      *
+     * @param toName turns an entry into a part of a model's name
      * @throws IllegalArgumentException if it is invalid
      */
-    public static List<String> parseEntries(String text) {
-        List<String> entries = normalize(ENTRIES.splitToList(text));
+    public static List<String> parseEntries(String text, UnaryOperator<String> toName) {
+        List<String> entries = normalize(ENTRIES.splitToStream(text).map(toName).toList());
         if (entries.isEmpty()) {
             throw new IllegalArgumentException("'%s' names no model".formatted(text.strip()));
         }

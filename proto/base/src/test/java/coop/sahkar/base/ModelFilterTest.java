@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 
 import java.util.Collections;
 import java.util.List;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -26,7 +27,7 @@ class ModelFilterTest {
                 "qwen3-8b-q4_k_m@ab12ab12"
             })
     void aListAllowsOrRefusesTheModelsThatItNames(String typed) {
-        List<String> entries = ModelFilter.parseEntries(typed);
+        List<String> entries = ModelFilter.parseEntries(typed, UnaryOperator.identity());
 
         assertThat(List.of(QWEN, LLAMA))
                 .filteredOn(new ModelFilter(entries, List.of())::allows)
@@ -50,10 +51,10 @@ class ModelFilterTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"qwen gemma", "hf.co/Qwen/Qwen3-8B-GGUF", "<b>", " , "})
+    @ValueSource(strings = {"qwen gemma", "<b>", " , "})
     void textThatCanMatchNoModelIsRefused(String typed) {
         assertThatIllegalArgumentException()
-                .isThrownBy(() -> ModelFilter.parseEntries(typed))
+                .isThrownBy(() -> ModelFilter.parseEntries(typed, UnaryOperator.identity()))
                 .withMessageContaining("model");
     }
 

@@ -110,7 +110,22 @@ public final class Controls {
     }
 
     private List<String> models(Limit limit) {
-        return isSet(limit) ? Limit.models(text(limit)) : List.of();
+        return isSet(limit) ? ModelEntries.parse(text(limit)) : List.of();
+    }
+
+    /**
+     * Returns a sentence for each entry of the two lists of models that matches none of the pool's.
+     *
+     * @param modelIds the pool's models; empty if they are unknown
+     */
+    public List<String> unmatchedModels(List<String> modelIds) {
+        return Stream.of(Limit.REFUSE_MODELS, Limit.MODELS)
+                .filter(_ -> !modelIds.isEmpty())
+                .flatMap(limit ->
+                        models(limit).stream()
+                                .flatMap(entry -> ModelEntries.describeUnmatched(entry, modelIds).stream())
+                                .map(message -> "--%s: %s".formatted(limit.key(), message)))
+                .toList();
     }
 
     /** Returns the names of the pool's models that the machine takes, or of the others. */

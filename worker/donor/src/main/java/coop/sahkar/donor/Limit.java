@@ -143,7 +143,7 @@ public enum Limit {
                     case HOURS -> Schedule.parse(text).toString();
                     case KEEP_AWAKE, AUTO_UPGRADE -> number(text) == 1 ? "yes" : "no";
                     case GPU_CARDS -> String.join(", ", cards(text));
-                    case MODELS, REFUSE_MODELS -> String.join(", ", models(text));
+                    case MODELS, REFUSE_MODELS -> String.join(", ", ModelEntries.parse(text));
                     case GPU ->
                             gpuOffload(text).equals(GpuOffload.OFF)
                                     ? "off"
@@ -173,16 +173,6 @@ public enum Limit {
                 .map(String::strip)
                 .filter(name -> !name.isEmpty())
                 .toList();
-    }
-
-    /** "all" and "none" are parts of many names, but are never meant so. */
-    static List<String> models(String text) {
-        List<String> entries = ModelFilter.parseEntries(text);
-        if (entries.contains("all") || entries.contains("none")) {
-            throw new IllegalArgumentException(
-                    "name some models, or run 'sahkar pause' to serve none");
-        }
-        return entries;
     }
 
     private static String machineName(String text) {

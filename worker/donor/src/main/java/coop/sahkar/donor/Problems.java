@@ -28,6 +28,8 @@ public final class Problems {
         CONTROLS,
         /** The donor allows none of the pool's models. The page shows that as its activity. */
         MODELS,
+        /** An entry of the donor's lists of models matches none. The page shows that by itself. */
+        UNMATCHED_MODELS,
         /** Other programs need some of the lent memory. */
         MEMORY,
         /** The day's disk writes are used up. */
@@ -72,7 +74,7 @@ public final class Problems {
     /** Records a problem that the caller prints itself; returns whether it is new. */
     public synchronized boolean record(Kind kind, String message) {
         boolean isNew = !message.equals(current.put(kind, message));
-        if (isNew && kind != Kind.RECORD && kind != Kind.MODELS) {
+        if (isNew && kind != Kind.RECORD && kind != Kind.MODELS && kind != Kind.UNMATCHED_MODELS) {
             last = new Problem(message, clock.instant());
         }
         return isNew;

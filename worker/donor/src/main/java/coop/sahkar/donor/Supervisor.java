@@ -14,6 +14,7 @@ import java.time.Instant;
 import java.time.LocalDate;
 import java.time.ZoneId;
 import java.time.ZonedDateTime;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -445,7 +446,8 @@ public final class Supervisor implements AutoCloseable {
                         controls.pausedUntil(),
                         problems.current(),
                         warning,
-                        worker.isAttached()));
+                        worker.isAttached(),
+                        notice.getModelsList()));
         if (time.monotonicMillis() - savedAtMillis >= SAVE_MILLIS) {
             saveContribution();
         }
@@ -463,6 +465,12 @@ public final class Supervisor implements AutoCloseable {
                                             : "refuse-models NAMES"));
         } else {
             problems.resolve(Problems.Kind.MODELS);
+        }
+        List<String> unmatched = controls.unmatchedModels(notice.getModelsList());
+        if (unmatched.isEmpty()) {
+            problems.resolve(Problems.Kind.UNMATCHED_MODELS);
+        } else {
+            problems.report(Problems.Kind.UNMATCHED_MODELS, String.join(" ", unmatched));
         }
     }
 
@@ -519,6 +527,6 @@ public final class Supervisor implements AutoCloseable {
         saveContribution();
         Map<Problems.Kind, String> lasting = problems.current();
         lasting.keySet().retainAll(Set.of(Problems.Kind.STOPPED));
-        saveState(new WorkerState(Pause.NONE, Instant.EPOCH, lasting, "", false));
+        saveState(new WorkerState(Pause.NONE, Instant.EPOCH, lasting, "", false, status.notice().getModelsList()));
     }
 }

@@ -11,6 +11,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -144,6 +145,11 @@ public record WorkerFolder(Path path) {
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }
+    }
+
+    /** The ids of the pool's models as the worker last saw them; empty if unknown. */
+    public List<String> poolModels() {
+        return state().map(WorkerState::poolModels).orElse(List.of());
     }
 
     private Optional<WorkerState> state() {

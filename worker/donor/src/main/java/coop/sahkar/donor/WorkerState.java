@@ -4,10 +4,12 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.EnumMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /**
  * What a worker is doing, in the file {@code state} of its data folder, for other commands.
@@ -17,13 +19,15 @@ import java.util.TreeMap;
  * @param problems its current problems
  * @param pauseWarning which models are down while it is paused; empty if none
  * @param attached whether a coordinator has admitted it
+ * @param poolModels the ids of the pool's models when it was last attached; empty if unknown
  */
 public record WorkerState(
         Pause pause,
         Instant appliedPause,
         Map<Problems.Kind, String> problems,
         String pauseWarning,
-        boolean attached) {
+        boolean attached,
+        List<String> poolModels) {
     private static final String FILE = "state";
 
     /** True if one of the donor's limits, or their own pause, is the reason. */
@@ -50,7 +54,8 @@ public record WorkerState(
                             Instant.ofEpochMilli(PropertyFiles.number(values, "applied-pause")),
                             problems,
                             values.getOrDefault("pause-warning", ""),
-                            Boolean.parseBoolean(values.get("attached")));
+                            Boolean.parseBoolean(values.get("attached")),
+ Stream.of(values.getOrDefault("pool-models", "").split(" ")).filter(id -> !id.isEmpty()).toList());
                 });
     }
 
@@ -66,6 +71,8 @@ public record WorkerState(
                                 pauseWarning,
                                 "attached",
                                 Boolean.toString(attached),
+                                "pool-models",
+                                String.join(" ", poolModels),
                                 "applied-pause",
                                 Long.toString(appliedPause.toEpochMilli())));
         problems.forEach((kind, message) -> values.put(key(kind), message));

@@ -3,6 +3,7 @@ package coop.sahkar.donor;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.proto.v1.PoolNotice;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -14,6 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class ControlsTest {
     @TempDir private Path folder;
@@ -68,6 +70,38 @@ class ControlsTest {
         assertThatThrownBy(() -> Controls.NONE.with(limit, typed))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining(hint);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "Qwen3-8B-Q4_K_M.gguf",
+                "'QWEN3-8B-Q4_K_M (1).GGUF'",
+                "~/My Models/Qwen3-8B-Q4_K_M.gguf",
+                "C:\\models\\Qwen3 8B Q4_K_M.gguf",
+                "/srv/models/Qwen3-8B-GGUF/",
+                "Qwen3-8B-Q4_K_M-00002-of-00003.gguf",
+                "Qwen3-8B-Q4_K_M-00002-of-00003",
+                "qwen*.gguf, gemma.gguf",
+                "Qwen3-8B-GGUF",
+                "Qwen/Qwen3-8B",
+                "hf.co/Qwen/Qwen3-8B-GGUF:Q4_K_M",
+                "hf.co/Qwen/Qwen3-8B-GGUF:latest",
+                "https://huggingface.co/Qwen/Qwen3-8B-GGUF/tree/main",
+                "https://hf.co/Qwen/Qwen3-8B-GGUF/resolve/main/Qwen3-8B-Q4_K_M.gguf?download=true",
+                "qwen3-8b-q4_k_m@ab12ab12…"
+            })
+    void aModelIsAllowedOrRefusedByWhatItWasPublishedFrom(String typed) {
+        PoolNotice pool =
+                PoolNotice.newBuilder()
+                        .addModels("qwen3-8b-q4_k_m@" + "ab12".repeat(16))
+                        .addModels("llama@" + "cd34".repeat(16))
+                        .build();
+
+        assertThat(Controls.NONE.with(Limit.REFUSE_MODELS, typed).modelNames(pool, true))
+                .containsExactly("llama");
+        assertThat(Controls.NONE.with(Limit.MODELS, typed).modelNames(pool, false))
+                .containsExactly("llama");
     }
 
     @Test

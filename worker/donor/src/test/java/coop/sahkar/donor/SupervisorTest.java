@@ -562,6 +562,29 @@ class SupervisorTest {
     }
 
     @Test
+    void anEntryThatMatchesNoModelIsReportedWithTheNearestName() throws Exception {
+        worker.notice =
+                PoolNotice.newBuilder().addModels("meta-llama-3-8b@1").addModels("gemma@2").build();
+
+        set(Limit.REFUSE_MODELS, "gemma, llamma-3-8b.gguf");
+        set(Limit.MODELS, "gemma, llama, phi");
+
+        assertThat(WorkerState.read(folder).orElseThrow().problems().values())
+                .singleElement()
+                .asString()
+                .contains(
+                        "--refuse-models: 'llamma-3-8b' matches no model of the pool; did you mean meta-llama-3-8b?",
+                        "--models: 'phi' matches no model of the pool, which has meta-llama-3-8b, gemma.");
+
+        assertThat(new WorkerFolder(folder).poolModels()).isEqualTo(worker.notice.getModelsList());
+
+        set(Limit.REFUSE_MODELS, "gemma");
+        set(Limit.MODELS, "all");
+
+        assertThat(problems.current()).isEmpty();
+    }
+
+    @Test
     void thePoolLearnsItsHoursAndWhenItReturns() throws Exception {
         set(Limit.HOURS, "11am-1pm");
         set(Limit.UNLOAD_IDLE, "10m");
@@ -842,7 +865,7 @@ class SupervisorTest {
     void theSavedCauseOfAPauseDecidesOrElseAnOlderWorkersMessage() throws Exception {
         for (Pause.Cause cause : Pause.Cause.values()) {
             Pause reworded = new Pause(cause, "Other words");
-            new WorkerState(reworded, Instant.EPOCH, Map.of(), "", false).write(folder);
+            new WorkerState(reworded, Instant.EPOCH, Map.of(), "", false, List.of()).write(folder);
             assertThat(WorkerState.read(folder).orElseThrow().pause()).isEqualTo(reworded);
         }
         Map<String, Pause.Cause> older =
@@ -863,7 +886,7 @@ class SupervisorTest {
                         Instant.EPOCH,
                         Map.of(Problems.Kind.CONNECTION, "No route"),
                         "",
-                        false)
+                        false, List.of())
                 .write(folder);
         assertThatThrownBy(new WorkerFolder(folder)::awaitAttached)
                 .hasMessageContaining("No route");

@@ -90,7 +90,8 @@ public final class DefaultName {
                 .allMatch(letter -> UnicodeScript.of(letter) == UnicodeScript.LATIN);
     }
 
-    private static String sanitize(String name) {
+    /** Returns the text in lower case, with only the characters that a model name may have. */
+    public static String sanitize(String name) {
         String shortened = name.substring(0, Math.min(name.length(), 2 * Limits.MAX_MODEL_NAME));
         return Normalizer.normalize(shortened, Normalizer.Form.NFD)
                 .replaceAll("\\p{M}", "")

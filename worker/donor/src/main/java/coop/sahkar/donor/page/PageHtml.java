@@ -184,6 +184,9 @@ final class PageHtml {
                 + paragraph(
                         "",
                         refused.isEmpty() ? "" : "Not allowed here: " + String.join(", ", refused))
+                + paragraph(
+                        "error",
+                        String.join(" ", status.controls().unmatchedModels(notice.getModelsList())))
                 + paragraph(notice.getOutage().isEmpty() ? "" : "error", warning)
                 + paragraph(
                         "",

@@ -175,13 +175,7 @@ public final class DoctorCommand extends Subcommand {
             return problems.entrySet().stream()
                     .filter(problem -> problem.getKey() != Problems.Kind.RECORD)
                     .filter(problem -> running || problem.getKey() == Problems.Kind.STOPPED)
-                    .map(problem ->
-                            Finding.of(
-                                    problem.getKey() == Problems.Kind.STOPPED
-                                            ? Urgency.NOW
-                                            : Urgency.SOON,
-                                    FindingType.WORKER_PROBLEM,
-                                    Map.of("reason", problem.getValue().replaceFirst("\\.$", ""))))
+                    .map(problem -> workerFinding(problem.getKey(), problem.getValue()))
                     .toList();
         } catch (IOException | WorkerException e) {
             return List.of(
@@ -192,6 +186,20 @@ public final class DoctorCommand extends Subcommand {
                                     "reason",
                                     "its state cannot be read (%s)".formatted(e.getMessage()))));
         }
+    }
+
+    private static Finding workerFinding(Problems.Kind kind, String message) {
+        Map<String, Object> values = Map.of("reason", message.replaceFirst("[.?]$", ""));
+        return switch (kind) {
+            case STOPPED -> Finding.of(Urgency.NOW, FindingType.WORKER_PROBLEM, values);
+            case UNMATCHED_MODELS ->
+                    Finding.of(
+                            Urgency.LATER,
+                            FindingType.WORKER_PROBLEM,
+                            "correct it with sahkar limits, unless it is meant for models that are published later",
+                            values);
+            default -> Finding.of(Urgency.SOON, FindingType.WORKER_PROBLEM, values);
+        };
     }
 
     private static String text(List<Finding> findings) {

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.model;
 
+import coop.sahkar.base.Spelling;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.UsageErrors;
@@ -277,7 +278,7 @@ public final class ModelLocator {
                     byLowerCaseName.put(lowerCase, name);
                 }
             }
-            return UsageErrors.nearest(
+            return Spelling.nearest(
                             String.valueOf(path.getFileName()), byLowerCaseName.keySet().stream())
                     .map(byLowerCaseName::get)
                     .map(name -> Path.of(reference).resolveSibling(name).toString());

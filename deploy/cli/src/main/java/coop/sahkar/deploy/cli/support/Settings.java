@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.Spelling;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -167,7 +168,7 @@ public final class Settings implements IDefaultValueProvider {
             if (!known.containsKey(variable)) {
                 boolean section = commands.contains(setting.key().replaceAll("[\\[\\]]", ""));
                 String hint =
-                        UsageErrors.nearest(section ? "" : setting.key(), known.values().stream())
+                        Spelling.nearest(section ? "" : setting.key(), known.values().stream())
                                 .map("did you mean '%s'?"::formatted)
                                 .orElse(
                                         "write an option's long name, alone or after a command: 'memory=8G' or 'worker.memory=8G'.");

@@ -10,6 +10,7 @@ import coop.sahkar.donor.Limit;
 import coop.sahkar.donor.WorkerFolder;
 import coop.sahkar.donor.page.WorkerPage;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -47,6 +48,12 @@ public final class LimitsCommand extends Subcommand {
         WorkerFolder folder = new WorkerFolder(data.createFolder("worker"));
         Controls controls = folder.update(limits::applyTo);
         output.print(out(), () -> fields(controls), () -> table(controls));
+        List<String> poolModels = folder.poolModels();
+        controls.unmatchedModels(poolModels).forEach(this::note);
+        if (poolModels.isEmpty()
+                && (controls.isSet(Limit.MODELS) || controls.isSet(Limit.REFUSE_MODELS))) {
+            note("The pool's models are not known yet; the worker reports a name that matches none.");
+        }
         note(
                 folder.workerPid().isEmpty()
                         ? "No worker is running; the limits apply when it starts."
