@@ -126,6 +126,8 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final AuditLoop audits;
     private final ModelFaults modelFaults;
     private final PoolStatusView statusView;
+    private volatile Supplier<CompletableFuture<?>> modelFilesCheck =
+            GatewayPool.super::checkModelFiles;
     private final WorkerControlService workerControl;
     private final ModelsService models;
 
@@ -541,11 +543,22 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return relay.localSources(modelId, log.state(), liveness.snapshot().values());
     }
 
-    /** Supplies the status with the state of this coordinator's copy of each model, by id. */
-    public void setCopies(Function<String, Optional<ModelCopy>> copies) {
+    /**
+     * Supplies the status with the state of this coordinator's copy of each model, by id.
+     *
+     * @param check implements {@link #checkModelFiles}
+     */
+    public void setCopies(
+            Function<String, Optional<ModelCopy>> copies, Supplier<CompletableFuture<?>> check) {
+        modelFilesCheck = check;
         statusView.setCopies(copies);
         relay.sources()
                 .setCopies(id -> copies.apply(id).filter(ModelCopy::getComplete).isPresent());
+    }
+
+    @Override
+    public CompletableFuture<?> checkModelFiles() {
+        return modelFilesCheck.get();
     }
 
     /**
@@ -613,7 +626,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return List.of(
                 workerControl,
                 models,
-                new PoolService(statusView, time),
+                new PoolService(statusView, this::checkModelFiles, time),
                 relay.service(),
                 relay.publishers(),
                 new DirectLinksService(relay.service(), workerControl, log),

@@ -136,6 +136,14 @@ public interface GatewayPool {
 
     PoolStatus status();
 
+    /**
+     * Updates what the status says about model files that are served in place. Their drive is not
+     * polled, so this is called when a user asks. The result completes within about a second.
+     */
+    default CompletableFuture<?> checkModelFiles() {
+        return CompletableFuture.completedFuture(true);
+    }
+
     default PoolHealth health() {
         PoolStatus status = status();
         return new PoolHealth(

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.copies;
 
+import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.copies.CopyRetention.Absence;
@@ -9,6 +10,7 @@ import coop.sahkar.coordinator.state.PublicationPhase;
 import coop.sahkar.model.manifest.GgufManifest;
 import coop.sahkar.model.store.piece.Cancellation;
 import coop.sahkar.model.store.piece.ManifestCodec;
+import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.OriginalFiles;
 import coop.sahkar.model.store.publish.PublishOptions;
@@ -29,11 +31,15 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,11 +52,20 @@ import org.slf4j.LoggerFactory;
  * <p>A copy may be the only one, so it is deleted only if {@link CopyRetention} proves that its
  * model was removed, or if it was replaced and its space is needed. Publishing a model again
  * verifies its copy, and downloads the damaged tensors.
+ *
+ * <p>A file that is served in place belongs to its owner. If it is deleted, that is reported, and
+ * no copy takes its place. It is not polled, so that its drive can sleep: see {@link #isCheckDue}.
  */
 public final class ModelCopies implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ModelCopies.class);
     private static final long TICK_MILLIS = 500;
     private static final long RETRY_MILLIS = 60_000;
+
+    /** How often a missing file is looked for while its model cannot run without it. */
+    private static final long MISSING_POLL_MILLIS = 5_000;
+
+    /** How long a status request waits for a check of the files, which a long copy delays. */
+    private static final long CHECK_WAIT_MILLIS = 1_000;
 
     /** The disk space that copies leave free, for the log. */
     private static final long RESERVED_BYTES = 1L << 30;
@@ -69,8 +84,8 @@ public final class ModelCopies implements AutoCloseable {
     private final Map<String, ModelCopy> states = new ConcurrentHashMap<>();
     private final Map<String, Attempt> failures = new HashMap<>();
 
-    /** The originals as they were when they last differed from their model. */
-    private final Map<String, OriginalFiles> changed = new HashMap<>();
+    /** The files that are or were served in place, as they were at the last attempt. */
+    private final Map<String, OriginalFiles> originals = new ConcurrentHashMap<>();
 
     /** The model as it was when its copy was last made or verified. */
     private final Map<String, ModelRecord> checked = new ConcurrentHashMap<>();
@@ -83,8 +98,19 @@ public final class ModelCopies implements AutoCloseable {
 
     private final Set<String> reported = new HashSet<>();
 
-    /** A failed attempt is repeated after a while, or when the sources or the models change. */
-    private record Attempt(long atMillis, List<String> sources) {}
+    /** Completes once the originals have been checked; null if no check was requested. */
+    private final AtomicReference<@Nullable CompletableFuture<Boolean>> requestedCheck =
+            new AtomicReference<>();
+
+    private long checkedGeneration;
+    private long polledAtMillis;
+
+    /**
+     * A failed attempt is repeated after a while, or when the sources or the models change.
+     *
+     * @param awaitsOriginals whether they were gone or changed, so that only a new change can help
+     */
+    private record Attempt(long atMillis, List<String> sources, boolean awaitsOriginals) {}
 
     /**
      * Starts copying.
@@ -106,7 +132,7 @@ public final class ModelCopies implements AutoCloseable {
                 PublishOptions.local(List.of(gateway), coordinator.time())
                         .withTransport(coordinator.transport());
         this.loop = new PeriodicTask("model-copies", coordinator.time());
-        coordinator.setCopies(this::state);
+        coordinator.setCopies(this::state, this::requestCheck);
         loop.start(this::tick, 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
@@ -116,7 +142,48 @@ public final class ModelCopies implements AutoCloseable {
                 .map(model ->
                         isRepublished(model)
                                 ? ModelCopy.getDefaultInstance()
-                                : states.getOrDefault(modelId, ModelCopy.getDefaultInstance()));
+                                : states.getOrDefault(modelId, ModelCopy.getDefaultInstance()))
+                .filter(copy -> !hasFileProblem(copy) || !isSuperseded(modelId));
+    }
+
+    private static boolean hasFileProblem(ModelCopy copy) {
+        return !copy.getFile().isEmpty() && !copy.getProblem().isEmpty();
+    }
+
+    /** True if another version has taken the model's name, or is about to. */
+    private boolean isSuperseded(String modelId) {
+        return models().values().stream()
+                .anyMatch(model ->
+                        model.id().equals(modelId)
+                                ? model.phase() == PublicationPhase.REPLACED
+                                : model.phase() == PublicationPhase.REPLACING
+                                        && ShardKey.haveSameName(model.id(), modelId));
+    }
+
+    /** Has the originals checked; the result completes after that, or after a timeout. */
+    private CompletableFuture<Boolean> requestCheck() {
+        if (originals.isEmpty()) {
+            return CompletableFuture.completedFuture(true);
+        }
+        CompletableFuture<Boolean> check = new CompletableFuture<>();
+        CompletableFuture<Boolean> pending = requestedCheck.compareAndExchange(null, check);
+        if (pending != null) {
+            return pending;
+        }
+        try {
+            loop.execute(this::tick);
+            var _ =
+                    coordinator
+                            .time()
+                            .timer()
+                            .schedule(
+                                    () -> check.complete(false),
+                                    CHECK_WAIT_MILLIS,
+                                    TimeUnit.MILLISECONDS);
+        } catch (RejectedExecutionException closing) {
+            check.complete(false);
+        }
+        return check;
     }
 
     private boolean isRepublished(ModelRecord model) {
@@ -133,21 +200,17 @@ public final class ModelCopies implements AutoCloseable {
     }
 
     private void tick() {
+        CompletableFuture<Boolean> requested = requestedCheck.get();
         try {
             PoolState state = coordinator.pool().state();
             reconcileIfChanged(state);
+            boolean checkOriginals = isCheckDue(state) || requested != null;
             for (ModelRecord model : state.models().values()) {
-                if (isRepublished(model)
-                        && OriginalFiles.read(folder, model.id())
-                                .filter(files -> !files.equals(OriginalFiles.of(files.paths())))
-                                .isPresent()) {
-                    // It now comes from another machine.
-                    OriginalFiles.forget(folder, model.id());
-                }
-                ServedCopy copy = served.get(model.id());
-                if (isRepublished(model) || (copy != null && !copy.isIntact())) {
+                forgetStaleOriginals(model);
+                if (isRepublished(model) || hasChanged(model.id(), checkOriginals)) {
                     stopServing(model.id());
                     failures.remove(model.id());
+                    originals.remove(model.id());
                 }
                 checked.put(model.id(), model);
                 if (needsCopy(model) && !served.containsKey(model.id())) {
@@ -156,6 +219,49 @@ public final class ModelCopies implements AutoCloseable {
             }
         } catch (InterruptedException | CancellationException _) {
             LOG.debug("copying has stopped: the coordinator is shutting down");
+        } finally {
+            if (requested != null) {
+                requestedCheck.set(null);
+                requested.complete(true);
+            }
+        }
+    }
+
+    /**
+     * Besides on request, the originals are checked when the placement changes, since workers may
+     * then evict layers that they can download again, and while a model waits for a missing one.
+     */
+    private boolean isCheckDue(PoolState state) {
+        long now = coordinator.time().monotonicMillis();
+        if (checkedGeneration != state.placement().generation()) {
+            checkedGeneration = state.placement().generation();
+            return true;
+        }
+        if (now - polledAtMillis < MISSING_POLL_MILLIS
+                || states.values().stream().noneMatch(ModelCopies::hasFileProblem)) {
+            return false;
+        }
+        polledAtMillis = now;
+        return coordinator.status().getModelsList().stream()
+                .anyMatch(model -> hasFileProblem(model.getCopy()) && !model.getOnDisks());
+    }
+
+    private boolean hasChanged(String modelId, boolean checkOriginals) {
+        ServedCopy copy = served.get(modelId);
+        OriginalFiles original = originals.get(modelId);
+        if (original == null) {
+            return copy != null && !copy.isIntact();
+        }
+        return (copy != null && copy.hasFailed()) || (checkOriginals && !original.isCurrent());
+    }
+
+    /** A model that is published again without its originals now comes from another place. */
+    private void forgetStaleOriginals(ModelRecord model) {
+        if (isRepublished(model)
+                && OriginalFiles.read(folder, model.id())
+                        .filter(files -> !files.isCurrent())
+                        .isPresent()) {
+            OriginalFiles.forget(folder, model.id());
         }
     }
 
@@ -180,7 +286,7 @@ public final class ModelCopies implements AutoCloseable {
                 .filter(id -> !published.containsKey(id))
                 .forEach(id -> OriginalFiles.forget(folder, id));
         checked.keySet().retainAll(published.keySet());
-        changed.keySet().retainAll(published.keySet());
+        originals.keySet().retainAll(published.keySet());
         undecidedAtSize = -1;
         Stream.concat(served.keySet().stream(), states.keySet().stream())
                 .filter(id -> !published.containsKey(id))
@@ -234,13 +340,14 @@ public final class ModelCopies implements AutoCloseable {
         List<String> sources = coordinator.sourcesOf(model.id());
         Attempt last = failures.get(model.id());
         if (last != null
-                && now - last.atMillis() < RETRY_MILLIS
-                && last.sources().containsAll(sources)) {
+                && (last.awaitsOriginals()
+                        || (now - last.atMillis() < RETRY_MILLIS
+                                && last.sources().containsAll(sources)))) {
             return;
         }
         ModelCopy.Builder state = ModelCopy.newBuilder().setBytesTotal(bytesOf(model));
         Optional<OriginalFiles> original = OriginalFiles.read(folder, model.id());
-        original.ifPresent(files -> state.setFile(files.paths().getFirst().toString()));
+        original.ifPresent(files -> originals.put(model.id(), OriginalFiles.of(files.paths())));
         try {
             GgufManifest manifest =
                     ManifestCodec.decode(Manifest.parseFrom(model.manifest().encoded().bytes()));
@@ -248,7 +355,6 @@ public final class ModelCopies implements AutoCloseable {
                     original.isPresent()
                             ? serveOriginal(manifest, original.get())
                             : copy(model, manifest, pool, sources);
-            state.setFile(copy.path().startsWith(folder) ? "" : copy.path().toString());
             served.put(model.id(), copy);
             if (cancellation.isCancelled()) {
                 stopServing(model.id());
@@ -256,7 +362,12 @@ public final class ModelCopies implements AutoCloseable {
             failures.remove(model.id());
             state.setComplete(true).setBytesDone(state.getBytesTotal());
         } catch (StoreException | IOException e) {
-            failures.put(model.id(), new Attempt(now, sources));
+            failures.put(
+                    model.id(),
+                    new Attempt(
+                            now,
+                            sources,
+                            original.filter(files -> !files.isCurrent()).isPresent()));
             state.setProblem(
                     sources.isEmpty() && e instanceof StoreException
                             ? "no publisher and no online worker has it"
@@ -265,6 +376,8 @@ public final class ModelCopies implements AutoCloseable {
                 LOG.warn("no copy of {} is kept: {}", model.manifest().name(), state.getProblem());
             }
         }
+        Optional.ofNullable(originals.get(model.id()))
+                .ifPresent(files -> state.setFile(files.paths().getFirst().toString()));
         states.put(model.id(), state.build());
         coordinator.onCopyChanged();
     }
@@ -274,15 +387,20 @@ public final class ModelCopies implements AutoCloseable {
             throws IOException, InterruptedException {
         OriginalFiles now = OriginalFiles.of(published.paths());
         if (!now.equals(published)) {
-            if (now.equals(changed.get(manifest.id()))
-                    || !ServedCopy.matches(manifest, now.paths(), cancellation)) {
-                changed.put(manifest.id(), now);
-                Optional<Path> missing = now.paths().stream().filter(Files::notExists).findFirst();
+            Optional<Path> missing =
+                    now.paths().stream().filter(path -> !Files.exists(path)).findFirst();
+            String name = ModelNames.of(manifest.id());
+            if (missing.isPresent()) {
+                return findLocalFile(manifest)
+                        .orElseThrow(() ->
+                                new IOException(
+                                        "%1$s is gone, so only the workers' layers remain; put it back, run 'sahkar publish FILE --name %2$s' with its new place, or free their disks with 'sahkar models rm %2$s'"
+                                                .formatted(missing.get(), name)));
+            }
+            if (!ServedCopy.matches(manifest, now.paths(), cancellation)) {
                 throw new IOException(
-                        "%s %s, so only the workers' layers remain; put it back, or run 'sahkar publish --replace FILE'"
-                                .formatted(
-                                        missing.orElse(now.paths().getFirst()),
-                                        missing.isPresent() ? "is gone" : "has changed"));
+                        "%s has changed, so only the workers' layers remain; put it back, or run 'sahkar publish FILE --name %s --replace'"
+                                .formatted(now.paths().getFirst(), name));
             }
             now.save(folder, manifest.id());
         }
@@ -292,17 +410,34 @@ public final class ModelCopies implements AutoCloseable {
         return ServedCopy.open(manifest, now.paths(), options);
     }
 
+    /** Serves the model from a {@code --publish-from} folder, and remembers its files. */
+    private Optional<ServedCopy> findLocalFile(GgufManifest manifest)
+            throws IOException, InterruptedException {
+        for (String file : localFiles.get()) {
+            Optional<ServedCopy> copy =
+                    ServedCopy.inPlace(manifest, Path.of(file), options, cancellation);
+            if (copy.isPresent()) {
+                OriginalFiles files = OriginalFiles.of(copy.get().paths());
+                try {
+                    files.save(folder, manifest.id());
+                } catch (IOException e) {
+                    LOG.warn("the place of {} cannot be saved: {}", file, e.toString());
+                }
+                originals.put(manifest.id(), files);
+                return copy;
+            }
+        }
+        return Optional.empty();
+    }
+
     private ServedCopy copy(
             ModelRecord model, GgufManifest manifest, PoolState state, List<String> sources)
             throws StoreException, IOException, InterruptedException {
         Path own = folder.resolve(model.id());
         if (!Files.exists(own)) {
-            for (String file : localFiles.get()) {
-                Optional<ServedCopy> inPlace =
-                        ServedCopy.inPlace(manifest, Path.of(file), options, cancellation);
-                if (inPlace.isPresent()) {
-                    return inPlace.get();
-                }
+            Optional<ServedCopy> inPlace = findLocalFile(manifest);
+            if (inPlace.isPresent()) {
+                return inPlace.get();
             }
             makeRoom(model);
         }

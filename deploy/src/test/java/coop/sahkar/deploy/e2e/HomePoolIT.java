@@ -309,8 +309,9 @@ class HomePoolIT {
         byte[] corrected = Files.readAllBytes(file);
         corrected[corrected.length - 100] ^= 1;
         Files.write(file, corrected);
+        await().untilAsserted(() ->
+                assertThat(desktop.succeed("status", "-v")).contains("first.gguf has changed"));
         awaitOutput(home, "first.gguf has changed");
-        assertThat(desktop.succeed("status", "-v")).contains("first.gguf has changed");
         assertThat(desktop.succeed("chat", QUESTION)).containsIgnoringCase("worker");
         stop(home);
         awaitOutput(desktop.sahkar("chat", QUESTION), "'sahkar home'");

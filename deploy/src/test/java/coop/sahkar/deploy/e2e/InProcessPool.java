@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 
 /**
@@ -75,11 +76,16 @@ final class InProcessPool extends Pool {
 
     /** Makes the first coordinator keep copies of published files, until the result is closed. */
     ModelCopies keepCopies() {
+        return keepCopies(List::of);
+    }
+
+    /** Like the other {@code keepCopies}, with the files of a {@code --publish-from} folder. */
+    ModelCopies keepCopies(Supplier<List<String>> localFiles) {
         return new ModelCopies(
                 members.getFirst().coordinator(),
                 scratch().resolve(StoredCopy.PARENT),
                 Long.MAX_VALUE,
-                List::of,
+                localFiles,
                 address());
     }
 

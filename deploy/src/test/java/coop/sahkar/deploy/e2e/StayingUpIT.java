@@ -101,7 +101,9 @@ class StayingUpIT {
 
             await().ignoreExceptions().until(pool::ready);
             try (Stream<Path> files = Files.walk(scratch.resolve(Pool.COORDINATOR))) {
-                assertThat(files).noneMatch(path -> path.toString().contains(MODEL + "@"));
+                assertThat(files)
+                        .filteredOn(Files::isDirectory)
+                        .noneMatch(path -> path.toString().contains(MODEL + "@"));
             }
         }
     }

@@ -123,7 +123,8 @@ public final class Controls {
                 .filter(_ -> !modelIds.isEmpty())
                 .flatMap(limit ->
                         models(limit).stream()
-                                .flatMap(entry -> ModelEntries.describeUnmatched(entry, modelIds).stream())
+                                .flatMap(entry ->
+                                        ModelEntries.describeUnmatched(entry, modelIds).stream())
                                 .map(message -> "--%s: %s".formatted(limit.key(), message)))
                 .toList();
     }

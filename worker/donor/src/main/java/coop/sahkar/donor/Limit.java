@@ -1,6 +1,5 @@
 package coop.sahkar.donor;
 
-import coop.sahkar.base.ModelFilter;
 import coop.sahkar.governance.SettingParser;
 import coop.sahkar.proto.ByteSizes;
 import coop.sahkar.proto.Limits;

@@ -66,7 +66,9 @@ final class ModelEntries {
     }
 
     private static String withoutSuffixes(String name) {
-        return PART_NUMBER.matcher(REPOSITORY_SUFFIX.matcher(name).replaceFirst("")).replaceFirst("");
+        return PART_NUMBER
+                .matcher(REPOSITORY_SUFFIX.matcher(name).replaceFirst(""))
+                .replaceFirst("");
     }
 
     private static String sanitize(String pattern) {
@@ -98,7 +100,11 @@ final class ModelEntries {
             for (int start = 0; start < text.length(); start++) {
                 if (start == 0 || !Character.isLetterOrDigit(text.charAt(start - 1))) {
                     for (int extra = -1; extra <= 1; extra++) {
-                        int end = Math.clamp((long) start + entry.length() + extra, start, text.length());
+                        int end =
+                                Math.clamp(
+                                        (long) start + entry.length() + extra,
+                                        start,
+                                        text.length());
                         nameByPart.putIfAbsent(text.substring(start, end), name);
                     }
                 }

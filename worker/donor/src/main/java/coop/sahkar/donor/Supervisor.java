@@ -527,6 +527,13 @@ public final class Supervisor implements AutoCloseable {
         saveContribution();
         Map<Problems.Kind, String> lasting = problems.current();
         lasting.keySet().retainAll(Set.of(Problems.Kind.STOPPED));
-        saveState(new WorkerState(Pause.NONE, Instant.EPOCH, lasting, "", false, status.notice().getModelsList()));
+        saveState(
+                new WorkerState(
+                        Pause.NONE,
+                        Instant.EPOCH,
+                        lasting,
+                        "",
+                        false,
+                        status.notice().getModelsList()));
     }
 }

@@ -55,7 +55,9 @@ public record WorkerState(
                             problems,
                             values.getOrDefault("pause-warning", ""),
                             Boolean.parseBoolean(values.get("attached")),
- Stream.of(values.getOrDefault("pool-models", "").split(" ")).filter(id -> !id.isEmpty()).toList());
+                            Stream.of(values.getOrDefault("pool-models", "").split(" "))
+                                    .filter(id -> !id.isEmpty())
+                                    .toList());
                 });
     }
 

@@ -886,7 +886,8 @@ class SupervisorTest {
                         Instant.EPOCH,
                         Map.of(Problems.Kind.CONNECTION, "No route"),
                         "",
-                        false, List.of())
+                        false,
+                        List.of())
                 .write(folder);
         assertThatThrownBy(new WorkerFolder(folder)::awaitAttached)
                 .hasMessageContaining("No route");

@@ -121,7 +121,9 @@ public final class PoolMonitor implements AutoCloseable {
 
     /** {@code GET /v1/pool}. */
     HttpResponse snapshot(PageVisibility visibility) {
-        return respondAsync(() -> freshSnapshot(visibility).json());
+        return HttpResponse.of(
+                pool.checkModelFiles()
+                        .thenApply(_ -> respondAsync(() -> freshSnapshot(visibility).json())));
     }
 
     /**
@@ -215,6 +217,7 @@ public final class PoolMonitor implements AutoCloseable {
             return response;
         }
         subscribers.add(subscriber);
+        var _ = pool.checkModelFiles();
         var _ =
                 response.whenComplete()
                         .handle((_, _) -> {

@@ -186,6 +186,7 @@ public final class Diagnosis {
         }
         findings.addAll(unserved);
         pool.getModelsList().forEach(this::checkContext);
+        pool.getModelsList().forEach(this::checkFile);
         // A home pool stops with its own PC anyway.
         for (Layers blocks : pool.getHome() ? List.<Layers>of() : coverage.unreplicated()) {
             add(
@@ -220,6 +221,26 @@ public final class Diagnosis {
                         ? FindingType.MODEL_LOADING
                         : FindingType.MODEL_NEVER_RAN,
                 Map.of("model", name, "reason", reason));
+    }
+
+    private void checkFile(ModelCoverage model) {
+        ModelStates.fileProblem(model)
+                .ifPresent(problem -> {
+                    // The coordinator puts the remedy after the last semicolon.
+                    int end = problem.lastIndexOf("; ");
+                    findings.add(
+                            Finding.of(
+                                    Urgency.SOON,
+                                    FindingType.MODEL_FILE,
+                                    end < 0
+                                            ? FindingType.MODEL_FILE.remedy()
+                                            : problem.substring(end + 2),
+                                    Map.of(
+                                            "model",
+                                            StatusReport.modelName(model.getModelId()),
+                                            "reason",
+                                            end < 0 ? problem : problem.substring(0, end))));
+                });
     }
 
     private void checkContext(ModelCoverage model) {

@@ -70,6 +70,8 @@ public enum FindingType {
             Scope.POOL,
             "Model {model} has a context of {tokens} tokens instead of {wanted_tokens}, which need {missing_bytes} more memory",
             "lend more memory, or accept it: sahkar models context {model} {tokens}"),
+    MODEL_FILE(
+            Scope.POOL, "Model {model}: {reason}", "make the file readable, or publish it again"),
     MODEL_FAILING(
             "Model {model} failed on every route: {reason}",
             "check the model file and publish an intact copy; if it is intact, restart the worker named"),

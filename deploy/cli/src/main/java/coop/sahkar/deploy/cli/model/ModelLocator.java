@@ -3,7 +3,6 @@ package coop.sahkar.deploy.cli.model;
 import coop.sahkar.base.Spelling;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
-import coop.sahkar.deploy.cli.support.UsageErrors;
 import coop.sahkar.model.folder.ModelFolder;
 import coop.sahkar.model.folder.OllamaStore;
 import coop.sahkar.model.gguf.GgufFileName;

@@ -3,7 +3,6 @@ package coop.sahkar.deploy.cli.support;
 import coop.sahkar.base.Spelling;
 import java.util.Arrays;
 import java.util.Collection;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;

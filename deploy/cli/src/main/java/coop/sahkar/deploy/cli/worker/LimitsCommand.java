@@ -52,7 +52,8 @@ public final class LimitsCommand extends Subcommand {
         controls.unmatchedModels(poolModels).forEach(this::note);
         if (poolModels.isEmpty()
                 && (controls.isSet(Limit.MODELS) || controls.isSet(Limit.REFUSE_MODELS))) {
-            note("The pool's models are not known yet; the worker reports a name that matches none.");
+            note(
+                    "The pool's models are not known yet; the worker reports a name that matches none.");
         }
         note(
                 folder.workerPid().isEmpty()

@@ -12,8 +12,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The files from which a model was published on a coordinator's own machine, so that it serves them
- * in place. A file beside its copies names them.
+ * The files of a model on a coordinator's own machine, which it serves in place. A file beside its
+ * copies names them.
  *
  * @param paths the model's parts, MTP file and projector
  * @param stamps their {@link FileStamp}s; while those stay the same, the files are not read again
@@ -31,6 +31,11 @@ public record OriginalFiles(List<Path> paths, String stamps) {
         }
         return new OriginalFiles(
                 paths.stream().map(Path::toAbsolutePath).toList(), stamps.toString());
+    }
+
+    /** True if the files still have these stamps. */
+    public boolean isCurrent() {
+        return equals(of(paths));
     }
 
     /** Reads what {@link #save} has written into {@link StoredCopy#PARENT}. */

@@ -8,6 +8,7 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.FileTime;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -20,6 +21,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Serves pieces from a published GGUF file or from the parts of a split model. A file that has been
  * modified is no longer served, because it would not match the published model.
+ *
+ * <p>A file is open only while a piece is read, so that deleting it frees its space, and its drive
+ * can be unmounted.
  */
 public final class PublishedFile implements ModelOrigin.ServedCatalog {
     private static final Logger LOG = LoggerFactory.getLogger(PublishedFile.class);
@@ -28,24 +32,21 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
     private final Map<String, Piece> pieces;
     private final List<Part> parts;
 
-    /** An open file with its size and modification time at publication. */
-    private record Part(Path path, FileChannel channel, long bytes, FileTime modifiedAt) {
-        static Part open(Path path) throws IOException {
-            FileChannel channel = FileChannel.open(path, StandardOpenOption.READ);
-            try {
-                FileTime modifiedAt = Files.getLastModifiedTime(path);
-                return new Part(path, channel, channel.size(), modifiedAt);
-            } catch (IOException e) {
-                channel.close();
-                throw e;
+    private volatile boolean failed;
+
+    /** A file with its size and modification time at publication. */
+    private record Part(Path path, long bytes, FileTime modifiedAt) {
+        static Part of(Path path) throws IOException {
+            try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
+                return new Part(path, channel.size(), Files.getLastModifiedTime(path));
             }
         }
 
         boolean isModified() {
             try {
+                BasicFileAttributes now = Files.readAttributes(path, BasicFileAttributes.class);
                 boolean unchanged =
-                        channel.size() == bytes
-                                && Files.getLastModifiedTime(path).equals(modifiedAt);
+                        now.size() == bytes && now.lastModifiedTime().equals(modifiedAt);
                 if (!unchanged) {
                     LOG.warn("{} was changed after it was published; publish it again", path);
                 }
@@ -53,6 +54,27 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
             } catch (IOException e) {
                 LOG.warn("{} can no longer be read: {}", path, e.toString());
                 return true;
+            }
+        }
+
+        Optional<Handle> open(long offset, long length) {
+            if (isModified()) {
+                return Optional.empty();
+            }
+            try {
+                FileChannel channel = FileChannel.open(path, StandardOpenOption.READ);
+                return Optional.of(new FileRange(channel, offset, length, () -> close(channel)));
+            } catch (IOException e) {
+                LOG.warn("{} cannot be opened: {}", path, e.toString());
+                return Optional.empty();
+            }
+        }
+
+        private void close(FileChannel channel) {
+            try {
+                channel.close();
+            } catch (IOException e) {
+                LOG.debug("{} was not closed cleanly", path, e);
             }
         }
     }
@@ -64,7 +86,7 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
     }
 
     /**
-     * Opens the files for serving.
+     * Checks that the files can be read, and serves them.
      *
      * @param paths the model's files, in order
      * @param modelId the ID of the model
@@ -74,20 +96,19 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
             throws IOException {
         Map<String, Piece> byName = new LinkedHashMap<>();
         pieces.forEach(piece -> byName.put(piece.name(), piece));
-        PublishedFile file = new PublishedFile(modelId, byName, new ArrayList<>());
-        try {
-            for (Path path : paths) {
-                file.parts.add(Part.open(path));
-            }
-            return file;
-        } catch (IOException e) {
-            file.close();
-            throw e;
+        List<Part> parts = new ArrayList<>();
+        for (Path path : paths) {
+            parts.add(Part.of(path));
         }
+        return new PublishedFile(modelId, byName, parts);
     }
 
-    Path firstPath() {
-        return parts.getFirst().path();
+    List<Path> paths() {
+        return parts.stream().map(Part::path).toList();
+    }
+
+    boolean hasFailed() {
+        return failed;
     }
 
     boolean isIntact() {
@@ -103,10 +124,11 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
         long offset = piece.offset();
         for (Part part : parts) {
             if (offset < part.bytes()) {
-                return part.isModified()
-                        ? Optional.empty()
-                        : Optional.of(
-                                new FileRange(part.channel(), offset, piece.bytes(), () -> {}));
+                Optional<Handle> handle = part.open(offset, piece.bytes());
+                if (handle.isEmpty()) {
+                    failed = true;
+                }
+                return handle;
             }
             offset -= part.bytes();
         }
@@ -124,9 +146,5 @@ public final class PublishedFile implements ModelOrigin.ServedCatalog {
     }
 
     @Override
-    public void close() throws IOException {
-        for (Part part : parts) {
-            part.channel().close();
-        }
-    }
+    public void close() {}
 }

@@ -119,7 +119,7 @@ public final class ServedCopy implements AutoCloseable {
     /** Like the other {@code open}, for a model's parts, its MTP file and its projector. */
     public static ServedCopy open(GgufManifest manifest, List<Path> files, PublishOptions options)
             throws IOException, InterruptedException {
-        return serve(
+        return new ServedCopy(
                 PublishedFile.open(files, manifest.id(), ShardStore.piecesWithProjector(manifest)),
                 manifest,
                 options);
@@ -196,25 +196,19 @@ public final class ServedCopy implements AutoCloseable {
         return true;
     }
 
-    private static ServedCopy serve(
-            PublishedFile file, GgufManifest manifest, PublishOptions options)
-            throws IOException, InterruptedException {
-        try {
-            return new ServedCopy(file, manifest, options);
-        } catch (IOException | InterruptedException e) {
-            file.close();
-            throw e;
-        }
-    }
-
     /** False once the file has been changed, moved or deleted. */
     public boolean isIntact() {
         return file.isIntact();
     }
 
-    /** Returns the first file. */
-    public Path path() {
-        return file.firstPath();
+    /** True once a download has found a file changed or gone. Does not access the disk. */
+    public boolean hasFailed() {
+        return file.hasFailed();
+    }
+
+    /** Returns the model's parts, its MTP file and its projector. */
+    public List<Path> paths() {
+        return file.paths();
     }
 
     @Override
