@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.help.CommonOptions;
@@ -11,6 +12,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -144,5 +146,55 @@ class HelpTest {
                         new String(bash.getInputStream().readAllBytes(), StandardCharsets.UTF_8)
                                 .split("\\s+"))
                 .containsExactlyInAnyOrder(expected.split(" "));
+    }
+
+    /** An interactive bash, since readline completes and quotes the file names. */
+    @Test
+    void bashCompletesFileNamesWhereverTheyAreAccepted(@TempDir Path folder) throws IOException {
+        Path setsid = Path.of("/usr/bin/setsid");
+        assumeTrue(Files.exists(setsid), "bash must not take over the terminal of the build");
+        Files.writeString(folder.resolve("sahkar.sh"), help("completion"));
+        Files.createFile(folder.resolve("my model.gguf"));
+        Files.createFile(Files.createDirectory(folder.resolve("sub")).resolve("token"));
+        Map<String, String> completed = new LinkedHashMap<>();
+        for (String before :
+                List.of(
+                        "publish ",
+                        "publish --name home --replace ",
+                        "publish x --mmproj ",
+                        "publish x --mtp=",
+                        "publish x --chat-template ",
+                        "home ",
+                        "worker --join ",
+                        "worker --join=",
+                        "worker --config=",
+                        "coordinator join --join ",
+                        "coordinator restore ",
+                        "service install home ",
+                        "service install worker --join ",
+                        "demo --model ",
+                        "models fit ",
+                        "ledger export ")) {
+            completed.put(before + "my\t", before.replace(' ', '|') + "my model.gguf|");
+        }
+        completed.put("publish \"my m\t", "publish|my model.gguf|");
+        completed.put("publish my\\ m\t", "publish|my model.gguf|");
+        completed.put("worker --join=~/su\t\t", "worker|--join=~/sub/token|");
+        completed.put("worker --data=su\t", "worker|--data=sub/|");
+        completed.put("worker --relay=al\t", "worker|--relay=always|");
+        completed.put("worker --name my\t", "worker|--name|my|");
+        completed.put("models pin my\t", "models|pin|my|");
+        StringBuilder keys = new StringBuilder(". ./sahkar.sh\n");
+        keys.append("sahkar() { printf '%s|' \"$@\"; echo; }\n");
+        completed.keySet().forEach(typed -> keys.append("sahkar " + typed + "\n"));
+        ProcessBuilder bash =
+                new ProcessBuilder(setsid.toString(), "-w", "bash", "--norc", "-i")
+                        .directory(folder.toFile())
+                        .redirectInput(Files.writeString(folder.resolve("keys"), keys).toFile())
+                        .redirectError(ProcessBuilder.Redirect.DISCARD);
+        bash.environment().putAll(Map.of("HOME", folder.toString(), "TERM", "dumb"));
+
+        assertThat(bash.start().inputReader(StandardCharsets.UTF_8).lines())
+                .containsExactlyElementsOf(completed.values());
     }
 }

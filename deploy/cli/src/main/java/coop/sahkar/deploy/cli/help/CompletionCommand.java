@@ -2,10 +2,7 @@ package coop.sahkar.deploy.cli.help;
 
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Subcommand;
-import picocli.AutoComplete;
-import picocli.CommandLine;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Parameters;
 
 /** {@code sahkar completion}. */
@@ -38,13 +35,7 @@ public final class CompletionCommand extends Subcommand {
 
     @Override
     public Integer call() {
-        CommandSpec root = rootCommand();
-        CommandSpec tree = CommandSpec.create().name(root.name());
-        root.options().forEach(option -> tree.addOption(option.toBuilder().build()));
-        root.subcommands()
-                .forEach((name, command) ->
-                        tree.addSubcommand(name, HelpPages.FULL.of(command.getCommandSpec())));
-        out().print(AutoComplete.bash(root.name(), new CommandLine(tree)));
+        out().print(CompletionScript.of(rootCommand()));
         out().flush();
         return ExitCode.OK;
     }
