@@ -244,7 +244,7 @@ public interface GatewayPool {
     /** How long a request may wait in the admission queue. */
     int maxWaitMillis();
 
-    /** The completion token limit for requests that set none. */
+    /** The completion token limit for requests that set none; 0 for no limit. */
     int defaultMaxTokens();
 
     /**

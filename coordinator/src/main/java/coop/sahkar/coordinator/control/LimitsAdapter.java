@@ -33,6 +33,7 @@ final class LimitsAdapter {
                             case EMBEDDING -> 2;
                         })
                 .setSlot(request.slot())
+                .setExtension(request.extension())
                 .build();
     }
 
@@ -47,7 +48,8 @@ final class LimitsAdapter {
                     case 2 -> Workload.EMBEDDING;
                     default -> Workload.BATCH;
                 },
-                r.getSlot());
+                r.getSlot(),
+                r.getExtension());
     }
 
     static SettleRequest toWire(Settlement settlement, CoordinatorPass pass) {
@@ -74,7 +76,9 @@ final class LimitsAdapter {
                         .setLeads(true)
                         .setRequests(toWire(verdict.requests()))
                         .setTokens(toWire(verdict.tokens()));
-        if (verdict instanceof LimitDecision.Refused refused) {
+        if (verdict instanceof LimitDecision.Granted granted) {
+            reply.setDeniedTokens(granted.deniedTokens());
+        } else if (verdict instanceof LimitDecision.Refused refused) {
             int limit =
                     switch (refused.limit()) {
                         case REQUESTS_PER_MINUTE -> 1;
@@ -93,7 +97,7 @@ final class LimitsAdapter {
         Budget requests = fromWire(r.getRequests());
         Budget tokens = fromWire(r.getTokens());
         return switch (r.getRefusedBy()) {
-            case 0 -> new LimitDecision.Granted(requests, tokens);
+            case 0 -> new LimitDecision.Granted(requests, tokens, r.getDeniedTokens());
             case 2 -> refused(Limit.TOKENS_PER_MINUTE, r, requests, tokens);
             case 3 -> refused(Limit.TOKENS_PER_DAY, r, requests, tokens);
             case 4 -> refused(Limit.CONCURRENT_SESSIONS, r, requests, tokens);

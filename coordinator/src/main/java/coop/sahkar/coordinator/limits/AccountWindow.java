@@ -126,16 +126,37 @@ final class AccountWindow {
     /** Counts a granted request without checking limits, such as one that the leader granted. */
     void recordGrant(QuotaRequest request, ClockReading now) {
         expire(now);
-        if (!request.slot()) {
+        if (!request.slot() && !request.extension()) {
             requestWindow(request).add(1, now.millis());
         }
-        tokens.add(request.tokens(), now.millis());
-        dayTokens += request.tokens();
-        Reservation reservation = new Reservation(request, request.tokens(), now.millis());
+        long added = unreservedTokens(request);
+        tokens.add(added, now.millis());
+        dayTokens += added;
+        Reservation reservation =
+                new Reservation(request, heldTokens(request.id()) + added, now.millis());
         release(request.id());
+        overdue.remove(request.id());
         reservations.put(request.id(), reservation);
         reservedTokens += reservation.tokens();
         nextExpiryMillis = Math.min(nextExpiryMillis, reservation.expiryMillis());
+    }
+
+    /**
+     * Returns how many of an extension's tokens do not fit a daily limit, of which 0 is unlimited.
+     */
+    long excessTokens(QuotaRequest extension, long limit, ClockReading now) {
+        expire(now);
+        long added = unreservedTokens(extension);
+        return limit == 0 ? 0 : Math.clamp(dayTokens + added - limit, 0, added);
+    }
+
+    private long unreservedTokens(QuotaRequest request) {
+        return Math.max(0, request.tokens() - heldTokens(request.id()));
+    }
+
+    private long heldTokens(String requestId) {
+        Reservation held = reservations.getOrDefault(requestId, overdue.get(requestId));
+        return held == null ? 0 : held.tokens();
     }
 
     /** Replaces the reserved amount with the actual usage. */

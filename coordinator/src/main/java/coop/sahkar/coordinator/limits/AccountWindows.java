@@ -29,7 +29,17 @@ final class AccountWindows {
         return windowFor(request.account(), now, persistedDayTokens).acquire(request, tier, now);
     }
 
-    /** Counts a request that another coordinator granted. */
+    /** Returns how many of an extension's tokens exceed the tier's daily limit. */
+    long excessTokens(
+            QuotaRequest extension,
+            Tier tier,
+            ClockReading now,
+            ToLongFunction<String> persistedDayTokens) {
+        return windowFor(extension.account(), now, persistedDayTokens)
+                .excessTokens(extension, tier.tokensPerDay(), now);
+    }
+
+    /** Counts a granted request without checking limits. */
     void recordGrant(
             QuotaRequest request, ClockReading now, ToLongFunction<String> persistedDayTokens) {
         windowFor(request.account(), now, persistedDayTokens).recordGrant(request, now);

@@ -33,8 +33,16 @@ final class GuestCeiling {
                 && shared.exceedsDailyTokens(request, accounts.access().guests().tokensPerDay());
     }
 
+    /** Returns how many of an extension's tokens do not fit below the ceiling. */
+    long excessTokens(QuotaRequest extension, AccountRegistry accounts, ClockReading now) {
+        long ceiling = accounts.access().guests().tokensPerDay();
+        return counts(extension, accounts)
+                ? window(accounts, now).excessTokens(extension, ceiling, now)
+                : 0;
+    }
+
     void recordGrant(QuotaRequest request, AccountRegistry accounts, ClockReading now) {
-        if (counts(request, accounts) && !window(accounts, now).holds(request.id())) {
+        if (counts(request, accounts)) {
             window(accounts, now).recordGrant(request, now);
         }
     }

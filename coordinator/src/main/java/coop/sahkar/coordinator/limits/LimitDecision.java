@@ -8,8 +8,17 @@ public sealed interface LimitDecision {
     /** Returns the remaining token quota under the tighter of the per-minute and daily limits. */
     Budget tokens();
 
-    /** The request may proceed; its quota is reserved until it is settled. */
-    record Granted(Budget requests, Budget tokens) implements LimitDecision {}
+    /**
+     * The request may proceed; its quota is reserved until it is settled.
+     *
+     * @param deniedTokens how many of an extension's tokens exceed a daily limit, and are not
+     *     reserved
+     */
+    record Granted(Budget requests, Budget tokens, long deniedTokens) implements LimitDecision {
+        public Granted(Budget requests, Budget tokens) {
+            this(requests, tokens, 0);
+        }
+    }
 
     /**
      * The request is rejected and nothing is reserved.

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.limits;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.Tier;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -44,6 +45,9 @@ public final class LocalAccountLimiter implements AccountLimiter {
     public synchronized LimitDecision decide(QuotaRequest request) {
         ClockReading now = now();
         AccountRegistry accounts = pool.state().accounts();
+        if (request.extension()) {
+            return extend(request, accounts, now);
+        }
         if (guests.refuses(request, accounts, now)) {
             return new LimitDecision.Refused(
                     Limit.GUEST_TOKENS_PER_DAY, now.millisToMidnight(), Budget.NONE, Budget.NONE);
@@ -57,6 +61,17 @@ public final class LocalAccountLimiter implements AccountLimiter {
         return decision;
     }
 
+    private LimitDecision extend(QuotaRequest request, AccountRegistry accounts, ClockReading now) {
+        Tier tier = accounts.tierOf(request.account());
+        long denied =
+                Math.max(
+                        guests.excessTokens(request, accounts, now),
+                        windows.excessTokens(request, tier, now, persistedDayTokens(now)));
+        var granted = new LimitDecision.Granted(Budget.NONE, Budget.NONE, denied);
+        recordGrant(request, granted);
+        return granted;
+    }
+
     @Override
     public synchronized void settle(Settlement settlement) {
         ClockReading now = now();
@@ -65,10 +80,14 @@ public final class LocalAccountLimiter implements AccountLimiter {
     }
 
     /**
-     * Counts a request that the leader granted, so that local counts are usable if the leader
-     * fails.
+     * Counts a granted request. A follower counts what the leader granted, so that its own counts
+     * are usable if the leader fails.
      */
-    synchronized void recordGrant(QuotaRequest request) {
+    synchronized void recordGrant(QuotaRequest asked, LimitDecision.Granted granted) {
+        QuotaRequest request =
+                asked.extension()
+                        ? asked.extendedTo(asked.tokens() - granted.deniedTokens())
+                        : asked;
         ClockReading now = now();
         windows.recordGrant(request, now, persistedDayTokens(now));
         guests.recordGrant(request, pool.state().accounts(), now);

@@ -41,8 +41,8 @@ public final class PoolAccountLimiter implements AccountLimiter {
     }
 
     private LimitDecision recordIfGranted(QuotaRequest request, LimitDecision decision) {
-        if (decision instanceof LimitDecision.Granted) {
-            local.recordGrant(request);
+        if (decision instanceof LimitDecision.Granted granted) {
+            local.recordGrant(request, granted);
         }
         return decision;
     }

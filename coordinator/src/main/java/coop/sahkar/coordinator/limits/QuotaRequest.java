@@ -9,18 +9,35 @@ package coop.sahkar.coordinator.limits;
  * @param tokens the estimated maximum of prompt and completion tokens; actual usage is settled
  *     afterwards
  * @param slot true for a concurrency slot, which does not count as a request
+ * @param extension true to raise a running request's reservation to {@code tokens}, as far as the
+ *     daily limits allow; an extension is never refused
  */
 public record QuotaRequest(
-        String id, String account, int sessions, long tokens, Workload workload, boolean slot) {
+        String id,
+        String account,
+        int sessions,
+        long tokens,
+        Workload workload,
+        boolean slot,
+        boolean extension) {
     /** A slot expires unless it is acquired again within this time, as when its holder is lost. */
     public static final long SLOT_LEASE_MILLIS = 15_000;
 
+    public QuotaRequest(String id, String account, int sessions, long tokens, Workload workload) {
+        this(id, account, sessions, tokens, workload, false, false);
+    }
+
     /** Creates the quota of a batch request. */
     public QuotaRequest(String id, String account, int sessions, long tokens) {
-        this(id, account, sessions, tokens, Workload.BATCH, false);
+        this(id, account, sessions, tokens, Workload.BATCH);
     }
 
     public static QuotaRequest forSlot(String id, String account, Workload workload) {
-        return new QuotaRequest(id, account, 1, 0, workload, true);
+        return new QuotaRequest(id, account, 1, 0, workload, true, false);
+    }
+
+    /** Returns the extension of this request to a total of {@code newTokens}. */
+    public QuotaRequest extendedTo(long newTokens) {
+        return new QuotaRequest(id, account, sessions, newTokens, workload, false, true);
     }
 }

@@ -123,7 +123,7 @@ class AccountWindowTest {
         Tier tier = new Tier("t", 2, 0, 0, 0, 0);
         AccountWindow window = window();
         for (int i = 0; i <= 20; i++) {
-            QuotaRequest chunk = new QuotaRequest("e" + i, "a", 0, 1, Workload.EMBEDDING, false);
+            QuotaRequest chunk = new QuotaRequest("e" + i, "a", 0, 1, Workload.EMBEDDING);
             assertThat(window.acquire(chunk, tier, now()))
                     .isInstanceOf(
                             i < 20 ? LimitDecision.Granted.class : LimitDecision.Refused.class);

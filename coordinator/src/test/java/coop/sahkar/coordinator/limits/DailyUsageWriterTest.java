@@ -83,7 +83,7 @@ class DailyUsageWriterTest {
     void aGenerationThatSpansAFailoverCountsTowardsTheQuota() {
         LocalAccountLimiter follower = newLimiter();
         QuotaRequest running = request("acct-1", 30);
-        follower.recordGrant(running);
+        follower.recordGrant(running, new LimitDecision.Granted(Budget.NONE, Budget.NONE));
         persistAtLeader(70);
         follower.settle(new Settlement(running.id(), "acct-1", true, 20));
         assertThat(follower.decide(request("acct-1", 11)))

@@ -3,10 +3,8 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.limits.QuotaRequest;
-import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.v1.Delta;
@@ -16,7 +14,6 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
-import java.net.InetAddress;
 import java.net.http.HttpRequest;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -225,15 +222,6 @@ class AccountQueueTest {
     }
 
     private void set(String limit, long value) {
-        var access = fixture.pool.accessControl();
-        var operator =
-                (ApiKeyAuthenticator.Result.Accepted)
-                        access.authenticator()
-                                .authenticate(
-                                        "Bearer " + ScriptedPool.HOST_KEY,
-                                        null,
-                                        InetAddress.getLoopbackAddress());
-        Setting setting = new Setting("tiers.anonymous." + limit, Long.toString(value));
-        access.accounts().changePolicy(operator.caller(), List.of(setting), List.of());
+        fixture.pool.set("tiers.anonymous." + limit, value);
     }
 }

@@ -25,6 +25,7 @@ import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.proto.Capability;
@@ -46,6 +47,7 @@ import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerStatus;
 import io.grpc.BindableService;
+import java.net.InetAddress;
 import java.security.KeyPair;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -128,10 +130,16 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
      */
     public volatile boolean exactTickets;
 
+    /** The positions of the longest ticket, as in a pool whose KV caches are below the context. */
+    volatile int maxTicket;
+
+    volatile int lastTicketPositions;
+
     public volatile int maxConcurrent;
     public volatile int maxWaiting;
     public volatile int waitMillis;
     public volatile int contextLength = CONTEXT_LENGTH;
+    public volatile int defaultMaxTokens;
     public volatile int sessionCacheMillis;
     public volatile long sunsetAtMillis;
 
@@ -184,10 +192,12 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         outlook = RouteOutlook.NONE;
         ready = true;
         exactTickets = false;
+        maxTicket = Integer.MAX_VALUE;
         maxConcurrent = 8;
         maxWaiting = 0;
         waitMillis = 10_000;
         contextLength = CONTEXT_LENGTH;
+        defaultMaxTokens = DEFAULT_MAX_TOKENS;
         sessionCacheMillis = 0;
         sunsetAtMillis = 0;
         names = List.of(NAME);
@@ -331,6 +341,10 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
 
     private RouteResult found(String worker, String endpoint, RouteQuery query) {
         SessionId session = query.session();
+        lastTicketPositions =
+                Math.min(
+                        maxTicket,
+                        exactTickets && query.positions() > 0 ? query.positions() : contextLength);
         Ticket ticket =
                 new Ticket(
                         session == null ? new SessionId(1, 2) : session,
@@ -339,7 +353,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         6,
                         List.of(new RouteStage(worker, endpoint, new Span(0, 6))),
                         "",
-                        exactTickets && query.positions() > 0 ? query.positions() : contextLength,
+                        lastTicketPositions,
                         Long.MAX_VALUE,
                         1,
                         query.needs().keySet(),
@@ -483,7 +497,25 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
 
     @Override
     public int defaultMaxTokens() {
-        return DEFAULT_MAX_TOKENS;
+        return defaultMaxTokens;
+    }
+
+    /** Changes a policy setting, as the operator. */
+    void set(String name, long value) {
+        var operator =
+                (ApiKeyAuthenticator.Result.Accepted)
+                        accessControl
+                                .authenticator()
+                                .authenticate(
+                                        "Bearer " + HOST_KEY,
+                                        null,
+                                        InetAddress.getLoopbackAddress());
+        accessControl
+                .accounts()
+                .changePolicy(
+                        operator.caller(),
+                        List.of(new Setting(name, Long.toString(value))),
+                        List.of());
     }
 
     /** Opens the pool to guests and visitors. */

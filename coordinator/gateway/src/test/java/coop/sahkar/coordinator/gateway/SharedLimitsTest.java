@@ -109,6 +109,36 @@ class SharedLimitsTest {
     }
 
     @Test
+    void aFollowerExtendsAReservationUpToTheDailyLimit() {
+        Coordinator first = coordinators.getFirst();
+        String host = HostKey.read(folder.resolve("c0")).orElseThrow();
+        var operator = ((ApiKeyAuthenticator.Result.Accepted) identify(first, host)).caller();
+        first.accessControl()
+                .accounts()
+                .changePolicy(
+                        operator,
+                        List.of(
+                                new Setting("tiers.anonymous.tokens_per_day", "1000"),
+                                new Setting("tiers.anonymous.requests_per_minute", "2")),
+                        List.of());
+        awaitLeaderConnections();
+        time.pause();
+        List<AccountLimiter> limiters =
+                coordinators.stream().map(one -> one.accessControl().allowances()).toList();
+        QuotaRequest early = new QuotaRequest("early", "192.0.2.1", 1, 100);
+        QuotaRequest late = new QuotaRequest("late", "192.0.2.1", 1, 100);
+        assertThat(
+                        List.of(
+                                Caller.result(limiters.get(1).acquire(early)),
+                                Caller.result(limiters.get(1).acquire(early.extendedTo(400))),
+                                Caller.result(limiters.get(2).acquire(late)),
+                                Caller.result(limiters.get(2).acquire(late.extendedTo(700))),
+                                Caller.result(limiters.get(1).acquire(early.extendedTo(450)))))
+                .map(decision -> ((LimitDecision.Granted) decision).deniedTokens())
+                .containsExactly(0L, 0L, 0L, 100L, 50L);
+    }
+
+    @Test
     void aRequestWaitsForASlotThatAnotherCoordinatorHolds() {
         Coordinator first = coordinators.getFirst();
         String host = HostKey.read(folder.resolve("c0")).orElseThrow();

@@ -90,16 +90,36 @@ public final class RateLimiter {
                                 RequestRules.estimatePromptTokens(request), resumed ? 1 : share)
                         + otherPromptTokens;
         long tokens = promptTokens + estimateCompletionTokens(caller.tier(), request) * choices;
-        return acquire(caller, Workload.BATCH, choices, tokens, multiplePrompts, share);
+        return acquire(
+                caller,
+                Workload.BATCH,
+                choices,
+                tokens,
+                multiplePrompts,
+                share,
+                isUnlimited(request));
+    }
+
+    private boolean isUnlimited(GenerateRequest request) {
+        return request.getMaxTokens() == 0 && pool.defaultMaxTokens() == 0;
     }
 
     /**
      * Coding agents send a {@code max_tokens} far above what they use, so at most the pool's
-     * default is reserved. A tier without a concurrency limit reserves all of it, because nothing
-     * else bounds how far its requests can together exceed a token limit.
+     * default, or one time slice, is reserved. A tier without a concurrency limit reserves all of
+     * it, because nothing else bounds how far its requests can together exceed a token limit.
+     *
+     * <p>A response without a limit reserves its tokens as it goes, so it may start with the last
+     * of the day's. The per-minute limit is checked only now, so it gets an estimate.
      */
     private long estimateCompletionTokens(Tier tier, GenerateRequest request) {
-        int defaultTokens = pool.defaultMaxTokens();
+        if (isUnlimited(request)) {
+            return tier.tokensPerMinute() == 0 ? 1 : Permit.EXTENSION_TOKENS;
+        }
+        int defaultTokens =
+                pool.defaultMaxTokens() > 0
+                        ? pool.defaultMaxTokens()
+                        : GatewayLimits.TIME_SLICE_TOKENS;
         int maxTokens = RequestRules.withDefaultMaxTokens(request, defaultTokens).getMaxTokens();
         int tokens =
                 tier.concurrentSessions() == 0 ? maxTokens : Math.min(maxTokens, defaultTokens);
@@ -109,12 +129,12 @@ public final class RateLimiter {
     /** Acquires a permit for inputs that are processed a few at a time and generate no tokens. */
     CompletableFuture<Decision> acquireForInputs(Caller caller, List<GenerateRequest> texts) {
         long tokens = texts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
-        return acquire(caller, Workload.EMBEDDING, texts.size(), tokens, false, 0);
+        return acquire(caller, Workload.EMBEDDING, texts.size(), tokens, false, 0, false);
     }
 
     /** Counts a request that needs no session, such as tokenization, and settles it immediately. */
     public CompletableFuture<Decision> acquireWithoutSession(Caller caller) {
-        return acquire(caller, Workload.BATCH, 0, 0, false, 0)
+        return acquire(caller, Workload.BATCH, 0, 0, false, 0, false)
                 .thenApply(decision -> {
                     if (decision instanceof Decision.Granted(Permit permit, var _)) {
                         permit.settle(new Settlement(permit.id(), caller.account(), true, 0));
@@ -129,7 +149,8 @@ public final class RateLimiter {
             int choices,
             long tokens,
             boolean multiplePrompts,
-            double share) {
+            double share,
+            boolean unlimited) {
         // A tier with a concurrency limit counts its sessions by their slots.
         int sessions =
                 caller.tier().concurrentSessions() == 0
@@ -138,10 +159,12 @@ public final class RateLimiter {
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
-        Permit permit = new Permit(accessControl, id, caller, choices, multiplePrompts, share);
+        QuotaRequest quota = new QuotaRequest(id, caller.account(), sessions, tokens, workload);
+        Permit permit =
+                new Permit(accessControl, quota, choices, multiplePrompts, share, unlimited);
         return accessControl
                 .allowances()
-                .acquire(new QuotaRequest(id, caller.account(), sessions, tokens, workload, false))
+                .acquire(quota)
                 .thenApply(verdict -> toDecision(permit, caller, verdict));
     }
 

@@ -237,6 +237,11 @@ public final class GatewayLimits {
     /** Browsers subscribed to live pool status at the same time. */
     public static final int MAX_WATCHERS = 4_000;
 
+    /**
+     * A generation gives way to waiting requests after this many tokens, and resumes after them.
+     */
+    public static final int TIME_SLICE_TOKENS = 2048;
+
     private GatewayLimits() {}
 
     /**

@@ -308,7 +308,7 @@ public final class RequestRules {
 
     /**
      * Returns the most positions that a request may use, which suffice unless its chat template is
-     * unusually long. A token is at least one byte.
+     * unusually long. A token is at least one byte. A request without a limit gets more later.
      *
      * @param request a request that went through {@link #withDefaultMaxTokens}
      */
@@ -316,7 +316,16 @@ public final class RequestRules {
         return (int)
                 Math.min(
                         Limits.MAX_POSITIONS,
-                        maxPromptTokens(request) + TEMPLATE_POSITIONS + request.getMaxTokens());
+                        maxPromptTokens(request)
+                                + TEMPLATE_POSITIONS
+                                + completionPositions(request));
+    }
+
+    /** Returns the positions that a request's first ticket has for the completion. */
+    public static int completionPositions(GenerateRequest request) {
+        return request.getMaxTokens() > 0
+                ? request.getMaxTokens()
+                : request.getSampling().getForcedCount() + GatewayLimits.TIME_SLICE_TOKENS;
     }
 
     /** Returns the most prompt tokens that a head may report for a request. */
@@ -407,10 +416,9 @@ public final class RequestRules {
     }
 
     /**
-     * Sets {@code max_tokens} if the request has none, as most do. A model that does not stop would
-     * otherwise fill its whole context, and older workers reserve capacity for all of that.
+     * Applies the operator's limit to a request without {@code max_tokens}.
      *
-     * @param defaultMaxTokens the limit for a request that sets none
+     * @param defaultMaxTokens 0 for none
      */
     public static GenerateRequest withDefaultMaxTokens(
             GenerateRequest request, int defaultMaxTokens) {

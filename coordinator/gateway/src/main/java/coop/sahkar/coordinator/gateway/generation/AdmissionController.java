@@ -19,6 +19,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Ticket;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -27,6 +28,7 @@ import java.util.TreeSet;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -36,7 +38,8 @@ import org.jspecify.annotations.Nullable;
  * limited length. They time out only while the queue does not move and their model is not loading.
  *
  * <p>Capacity is checked when a generation ends, and also periodically, because workers and other
- * coordinators free capacity too. Thread-safe; callbacks never run under the lock.
+ * coordinators free capacity too. Generations that hold what others wait for are notified, and give
+ * way at the end of their time slice. Thread-safe; callbacks never run under the lock.
  */
 public final class AdmissionController {
     /** The interval between capacity checks while requests are waiting. */
@@ -72,6 +75,17 @@ public final class AdmissionController {
     public interface Applicant {
         /** Receives a route, or the reason why there is none. Called at most once per enqueue. */
         void onRouted(RouteResult result);
+
+        /** Called periodically while requests wait for capacity that this applicant holds. */
+        default void onOthersWaiting() {}
+
+        /**
+         * When a response without a token limit last got a token; otherwise {@code Long.MIN_VALUE}.
+         * The queue counts as moving while such a response nears the end of its time slice.
+         */
+        default long lastProgressMillis() {
+            return Long.MIN_VALUE;
+        }
     }
 
     /**
@@ -206,14 +220,37 @@ public final class AdmissionController {
 
     /** Queues a preempted generation ahead of the others of its account. It never times out. */
     void awaitCapacity(Applicant applicant, RouteQuery request) {
+        pause(
+                applicant,
+                request,
+                entry -> {
+                    admit(entry);
+                    queue.addFirst(entry.waiter());
+                });
+    }
+
+    /** Frees a generation's place, and queues it like a new request. It never times out. */
+    void yieldToOthers(Applicant applicant, RouteQuery request) {
+        pause(
+                applicant,
+                request,
+                entry -> {
+                    dismiss(applicant);
+                    queue.add(entry.waiter());
+                });
+    }
+
+    private void pause(Applicant applicant, RouteQuery request, Consumer<Entry> enqueue) {
         synchronized (this) {
             Entry previous = admitted.get(applicant);
             if (previous != null && !closed) {
-                Entry entry =
+                enqueue.accept(
                         new Entry(
-                                applicant, previous.flow(), request, clockMillis.getAsLong(), true);
-                admit(entry);
-                queue.addFirst(entry.waiter());
+                                applicant,
+                                previous.flow(),
+                                request,
+                                clockMillis.getAsLong(),
+                                true));
                 schedulePoll();
                 return;
             }
@@ -238,15 +275,22 @@ public final class AdmissionController {
         }
     }
 
+    /** Returns false if the applicant was not admitted. */
+    private boolean dismiss(Applicant applicant) {
+        Entry entry = admitted.remove(applicant);
+        if (entry != null) {
+            admittedAccounts.remove(entry.flow().account());
+            admittedGuests -= entry.flow().guest() ? 1 : 0;
+        }
+        return entry != null;
+    }
+
     /** Removes an applicant that has finished or given up, and admits waiting ones. */
     void release(Applicant applicant) {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
             queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
-            Entry released = admitted.remove(applicant);
-            if (released != null) {
-                admittedAccounts.remove(released.flow().account());
-                admittedGuests -= released.flow().guest() ? 1 : 0;
+            if (dismiss(applicant)) {
                 admitWaiting(replies);
             }
         }
@@ -496,13 +540,38 @@ public final class AdmissionController {
         }
     }
 
+    /** Returns the running generations that hold the capacity for which a lane waits. */
+    private List<Applicant> holdersFor(Entry waiting) {
+        boolean anyModel =
+                !admitted.containsKey(waiting.applicant()) && checkRunning(waiting.flow()) != null;
+        return admitted.values().stream()
+                .filter(other -> !other.preempted())
+                .filter(other ->
+                        anyModel || other.request().model().equals(waiting.request().model()))
+                .map(Entry::applicant)
+                .toList();
+    }
+
     private void poll() {
         List<Reply> replies = new ArrayList<>();
+        Set<Applicant> holders = new LinkedHashSet<>();
         synchronized (this) {
             pollScheduled = false;
-            admitWaiting(replies);
+            admitWaiting(replies)
+                    .forEach((lane, problem) -> {
+                        if (problem.kind() == Problem.Kind.OVERLOADED) {
+                            queue.inLane(lane).stream()
+                                    .limit(1)
+                                    .flatMap(first -> holdersFor(first.item()).stream())
+                                    .forEach(holder -> {
+                                        holders.add(holder);
+                                        movedMillis.merge(
+                                                lane, holder.lastProgressMillis(), Math::max);
+                                    });
+                        }
+                    });
             long now = clockMillis.getAsLong();
-            movedMillis.values().removeIf(moved -> now - moved >= pool.maxWaitMillis());
+            movedMillis.values().removeIf(moved -> moved <= now - pool.maxWaitMillis());
             for (Waiter<Entry> waiter : queue.removeIf(w -> hasTimedOut(w.item(), now))) {
                 replies.add(
                         new Reply(
@@ -515,6 +584,7 @@ public final class AdmissionController {
             schedulePoll();
         }
         sendReplies(replies);
+        holders.forEach(Applicant::onOthersWaiting);
     }
 
     private static void sendReplies(List<Reply> replies) {

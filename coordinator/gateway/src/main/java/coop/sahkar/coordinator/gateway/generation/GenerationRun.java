@@ -51,6 +51,8 @@ import org.slf4j.LoggerFactory;
 public final class GenerationRun implements AdmissionController.Applicant {
     private static final Logger LOG = LoggerFactory.getLogger(GenerationRun.class);
 
+    private static final long NEVER = Long.MIN_VALUE;
+
     private final GenerationRunner runner;
     private final GatewayPool pool;
     private final GenerateRequest request;
@@ -74,6 +76,13 @@ public final class GenerationRun implements AdmissionController.Applicant {
     private @Nullable PrefixReuse prefixReuse;
     private @Nullable SealedTicket signedTicket;
     private boolean guestsTookPart;
+
+    /** Whether the generation was paused or cut off, so that no head has measured all of it. */
+    private boolean interrupted;
+
+    private long firstRouteMillis = NEVER;
+    private long firstTokenMillis = NEVER;
+    private volatile long lastTokenMillis = NEVER;
 
     GenerationRun(
             GenerationRunner runner,
@@ -161,9 +170,27 @@ public final class GenerationRun implements AdmissionController.Applicant {
         submit(new Event.Fail(problem, ""));
     }
 
+    /** Ends the run as at a token limit, because the caller's quota is used up. Thread-safe. */
+    public void finishAtQuota() {
+        syncContext.execute(() -> {
+            interrupted = true;
+            handle(new Event.QuotaExhausted());
+        });
+    }
+
     @Override
     public void onRouted(RouteResult result) {
         submit(new Event.Routed(result));
+    }
+
+    @Override
+    public void onOthersWaiting() {
+        submit(new Event.OthersWaiting());
+    }
+
+    @Override
+    public long lastProgressMillis() {
+        return request.getMaxTokens() == 0 ? lastTokenMillis : NEVER;
     }
 
     /** All runs tick at the same instants, so that the timer's thread wakes once for them. */
@@ -226,8 +253,14 @@ public final class GenerationRun implements AdmissionController.Applicant {
                     handle(ifRefused);
                 }
             }
-            case RoutingAction.AwaitCapacity(var query) ->
-                    admission.awaitCapacity(this, runner.standbys().applyTo(query));
+            case RoutingAction.AwaitCapacity(var query) -> {
+                interrupted |= firstTokenMillis != NEVER;
+                admission.awaitCapacity(this, runner.standbys().applyTo(query));
+            }
+            case RoutingAction.Yield(var query) -> {
+                interrupted = true;
+                admission.yieldToOthers(this, runner.standbys().applyTo(query));
+            }
             case RoutingAction.Select(var query) ->
                     handle(
                             new Event.Routed(
@@ -348,6 +381,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
         calls.keySet().removeIf(earlier -> !machine.isOpen(earlier));
         calls.put(open.call(), call);
         signedTicket = open.ticket();
+        firstRouteMillis = firstRouteMillis == NEVER ? now() : firstRouteMillis;
         if (prefixReuse != null) {
             prefixReuse.onRoute(ticket, now());
         }
@@ -439,7 +473,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 if (finalEvent == null) {
                     listener.onAbandoned();
                 } else {
-                    listener.onEvent(render(finalEvent));
+                    listener.onEvent(render(withOwnMeasurements(finalEvent)));
                 }
             }
         }
@@ -476,7 +510,27 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 .build();
     }
 
+    /** The last head of an interrupted generation takes its own earlier work for a cache hit. */
+    private GenerationEvent withOwnMeasurements(GenerationEvent event) {
+        if (!interrupted || !event.hasFinished()) {
+            return event;
+        }
+        GenerationEvent.Builder measured = event.toBuilder();
+        double cachedShare = prefixReuse == null ? 0 : prefixReuse.cachedShare();
+        measured.getFinishedBuilder()
+                .setReusedTokens((int) (cachedShare * event.getFinished().getPromptTokens()))
+                .setFirstTokenMicros(
+                        TimeUnit.MILLISECONDS.toMicros(firstTokenMillis - firstRouteMillis))
+                .setDecodeMicros(
+                        TimeUnit.MILLISECONDS.toMicros(lastTokenMillis - firstTokenMillis));
+        return measured.build();
+    }
+
     private void deliver(GenerationEvent event) {
+        if (event.hasDelta()) {
+            lastTokenMillis = now();
+            firstTokenMillis = firstTokenMillis == NEVER ? lastTokenMillis : firstTokenMillis;
+        }
         if (prefixReuse != null) {
             prefixReuse.onEvent(event);
         }

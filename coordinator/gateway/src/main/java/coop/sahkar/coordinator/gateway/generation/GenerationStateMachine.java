@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway.generation;
 
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -18,6 +19,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.Delta;
+import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -59,21 +61,26 @@ import org.jspecify.annotations.Nullable;
  * STREAMING     HEAD_LEAVING  the head announces that it is leaving
  *               BACKOFF       a worker fails, times out or violates the protocol
  *               QUEUED        workers keep reporting that they are full and no token exists yet,
- *                             or a stage preempts the generation
+ *                             a stage preempts the generation, it outgrows its ticket, or its
+ *                             time slice has ended while others wait
  *               MEASURING     the head's first event shows that the session is too small
  * HEAD_LEAVING  STREAMING     a successor is found
  *               (others)      as from STREAMING
  * BACKOFF       ROUTING       the delay has elapsed
  * MEASURING     ROUTING       the prompt's exact size is known
  * (any)         DONE          the head finishes, retries are exhausted, admission is refused, the
- *                             deadline passes, the client disconnects or stops reading, or the
- *                             coordinator stops
+ *                             deadline passes, the client disconnects or stops reading, the
+ *                             caller's quota is used up, or the coordinator stops
  * </pre>
  *
  * <p>An event is requested from the head only when the client requests one, so a slow client
  * applies backpressure and nothing is buffered here. A head's silence therefore counts only while
  * the client is waiting. Events of a call that has been replaced are ignored, and each new head
  * resumes after the tokens delivered so far, so the client receives every token exactly once.
+ *
+ * <p>A generation without {@code max_tokens} runs to the end of the context. Its first ticket
+ * covers only one time slice, so that workers with small KV caches can serve it and replace lost
+ * ones. Near the end of a ticket, it resumes with a longer one.
  *
  * <p>The head alone judges whether its route is alive, and sends heartbeats while it is. The
  * gateway only detects a dead head: one that misses a probe, loses its lease, or sends no event.
@@ -90,6 +97,9 @@ public final class GenerationStateMachine {
      * first token if the prompt has images: a CPU can take minutes for one.
      */
     static final int IMAGE_TIMEOUT_FACTOR = 30;
+
+    /** A ticket is replaced this many positions early, so that its head is still running then. */
+    static final int TICKET_MARGIN = 128;
 
     /** The states of a generation; the class comment lists the transitions. */
     public enum State {
@@ -158,6 +168,12 @@ public final class GenerationStateMachine {
          */
         record Fail(Problem problem, String workerId) implements Event {}
 
+        /** The caller's quota is used up, so the generation ends as at a token limit. */
+        record QuotaExhausted() implements Event {}
+
+        /** Other requests wait for capacity that this generation holds. */
+        record OthersWaiting() implements Event {}
+
         /** This coordinator is stopping. The head keeps running, so that another can resume. */
         record Shutdown(Problem problem) implements Event {}
 
@@ -218,6 +234,9 @@ public final class GenerationStateMachine {
          * Event.Routed}.
          */
         record AwaitCapacity(RouteQuery query) implements RoutingAction {}
+
+        /** Like {@link AwaitCapacity}, but after the requests that are waiting now. */
+        record Yield(RouteQuery query) implements RoutingAction {}
 
         /** Select the first route of a session; the result is {@link Event.Routed}. */
         record Select(RouteQuery query) implements RoutingAction {}
@@ -321,10 +340,21 @@ public final class GenerationStateMachine {
     private boolean mayResize;
     private int callCount;
 
+    /** False once the workers have granted a shorter ticket than was asked for. */
+    private boolean mayGrow;
+
+    /** The tokens delivered since the generation was admitted, or last gave way to others. */
+    private int sliceTokens;
+
+    private long sliceStartMillis;
+    private long sliceFirstTokenMillis;
+
     /** The current call; set in STREAMING and HEAD_LEAVING only. */
     private @Nullable Call head;
 
-    /** The call to a leaving head, which stays open until its successor makes progress. */
+    /**
+     * The call to a leaving head, or with an outgrown ticket; open until the next makes progress.
+     */
     private @Nullable Call predecessor;
 
     /** The current head's latest heartbeat that had a position; null after any other event. */
@@ -358,6 +388,7 @@ public final class GenerationStateMachine {
         this.hasImages = RequestRules.hasImages(request.getChat());
         this.positions = positions;
         this.contextLength = contextLength;
+        this.mayGrow = request.getMaxTokens() == 0;
         this.mayResize = request.hasChat() && !request.hasResume();
         this.plan =
                 resumedTicket == null
@@ -426,6 +457,12 @@ public final class GenerationStateMachine {
             case Event.ClientReady() -> onClientReady();
             case Event.ClientDisconnected() -> end(null);
             case Event.Fail(var problem, var workerId) -> fail(problem, workerId);
+            case Event.QuotaExhausted() ->
+                    finish(
+                            Finished.newBuilder()
+                                    .setReason(FinishReason.FINISH_REASON_LENGTH)
+                                    .build());
+            case Event.OthersWaiting() -> onOthersWaiting();
             case Event.Shutdown(var problem) -> onShutdown(problem);
             case Event.Routed(RouteResult.Found(var route)) -> openCall(route.ticket());
             case Event.Routed(RouteResult.NoRoute noRoute) -> onNoRoute(noRoute);
@@ -543,20 +580,58 @@ public final class GenerationStateMachine {
 
     /** Pauses a generation for which its stages have no room; they may keep it cached. */
     private void awaitCapacity(Set<String> avoid) {
+        emit(new RoutingAction.AwaitCapacity(pause(avoid)));
+    }
+
+    /** Gives up the route, and returns the query with which to resume. */
+    private RouteQuery pause(Set<String> avoid) {
         transitionTo(State.QUEUED);
         pausedAtMillis = nowMillis;
         releaseRoute();
         RouteQuery query = routeQuery(avoid);
         Ticket last = plan.ticket();
+        return last == null ? query : query.withPositions(last.maxPositions());
+    }
+
+    /**
+     * Gives way at the end of a time slice. A slice decodes for at least as long as its prefill
+     * took, since that may have to be repeated.
+     */
+    private void onOthersWaiting() {
+        if (state == State.STREAMING
+                && sliceTokens >= GatewayLimits.TIME_SLICE_TOKENS
+                && nowMillis - sliceFirstTokenMillis >= sliceFirstTokenMillis - sliceStartMillis) {
+            sliceTokens = 0;
+            cancelCalls("other requests are waiting");
+            emit(new RoutingAction.Yield(pause(plan.workersToAvoid(nowMillis))));
+        }
+    }
+
+    /** True if the generation needs a longer ticket before these tokens are accepted. */
+    private boolean outgrowsTicket(Delta delta) {
+        int granted = currentTicket().maxPositions();
+        return mayGrow
+                && granted < contextLength
+                && delta.getTokensCount() > 0
+                && sessionTokens() + delta.getTokensCount() > granted - TICKET_MARGIN;
+    }
+
+    /** The head keeps running until the longer ticket takes over, so nothing is computed again. */
+    private void growTicket(Call call) {
+        positions = Math.min(contextLength, 2 * currentTicket().maxPositions());
+        predecessor = call;
+        head = null;
         emit(
                 new RoutingAction.AwaitCapacity(
-                        last == null ? query : query.withPositions(last.maxPositions())));
+                        pause(plan.workersToAvoid(nowMillis)).withPositions(positions)));
     }
 
     private void openCall(SealedTicket sealed) {
         if (state == State.QUEUED && nowMillis - pausedAtMillis > timeouts.rerouteMillis()) {
             plan.resetRecoveryTimeout();
         }
+        mayGrow &= state != State.QUEUED || sealed.ticket().maxPositions() >= positions;
+        sliceStartMillis = sliceTokens == 0 ? nowMillis : sliceStartMillis;
         transitionTo(State.STREAMING);
         releaseRoute();
         plan.onRoute(sealed.ticket());
@@ -617,10 +692,9 @@ public final class GenerationStateMachine {
         } else if (event.hasFinished()) {
             head = null;
             emit(new Report.Completed(currentTicket(), plan.hasTokens()));
-            end(
-                    GenerationEvent.newBuilder()
-                            .setFinished(plan.finish(event.getFinished(), request))
-                            .build());
+            finish(event.getFinished());
+        } else if (outgrowsTicket(event.getDelta())) {
+            growTicket(call);
         } else {
             onProgress(call, event);
         }
@@ -652,7 +726,8 @@ public final class GenerationStateMachine {
             return false;
         }
         return event.hasStarted()
-                ? event.getStarted().getPromptTokens() > positions - request.getMaxTokens()
+                ? event.getStarted().getPromptTokens()
+                        > positions - RequestRules.completionPositions(request)
                 : event.getFailed().getProblem().getCode()
                         == ProblemCode.PROBLEM_CODE_CONTEXT_LENGTH_EXCEEDED;
     }
@@ -687,6 +762,8 @@ public final class GenerationStateMachine {
         Ticket ticket = currentTicket();
         GenerationEvent event = HeadEvents.sanitize(reported, request, ticket);
         emit(new Report.Accepted(event, ticket));
+        sliceFirstTokenMillis = sliceTokens == 0 ? nowMillis : sliceFirstTokenMillis;
+        sliceTokens += event.getDelta().getTokensCount();
         boolean forward = verdict instanceof ResumePlan.EventAction.Forward;
         if (event.hasStarted() || event.hasRerouted()) {
             GenerationEvent announcement = forward ? event : ResumePoints.reroutedEvent(ticket);
@@ -871,6 +948,10 @@ public final class GenerationStateMachine {
             head = null;
         }
         fail(problem, "");
+    }
+
+    private void finish(Finished reported) {
+        end(GenerationEvent.newBuilder().setFinished(plan.finish(reported, request)).build());
     }
 
     private void fail(Problem problem, String workerId) {
@@ -1179,7 +1260,7 @@ public final class GenerationStateMachine {
                     finished,
                     request,
                     Objects.requireNonNull(ticket),
-                    Math.max(0, promptTokens),
+                    promptTokens < 0 ? lastPromptTokens : promptTokens,
                     committed.size());
         }
 

@@ -66,6 +66,8 @@ final class SessionSizer {
                         reply.hasProblem()
                                 ? context
                                 : Math.min(
-                                        context, reply.getTokensCount() + request.getMaxTokens()));
+                                        context,
+                                        reply.getTokensCount()
+                                                + RequestRules.completionPositions(request)));
     }
 }

@@ -23,7 +23,7 @@ public final class EchoResolver {
     /**
      * Creates a resolver.
      *
-     * @param defaultMaxTokens the completion token limit for requests that set none
+     * @param defaultMaxTokens the completion token limit for requests that set none; 0 for no limit
      */
     public EchoResolver(TokenizerClient tokenizer, IntSupplier defaultMaxTokens) {
         this.tokenizer = tokenizer;
@@ -109,7 +109,7 @@ public final class EchoResolver {
                 request.toBuilder()
                         .setTokens(TokenList.newBuilder().addTokens(tokens.getFirst()))
                         .setSampling(sampling)
-                        .setMaxTokens(maxTokens + tokens.size() - 1)
+                        .setMaxTokens(maxTokens == 0 ? 0 : maxTokens + tokens.size() - 1)
                         .build();
         boolean withLogprob = sampling.getChances() > 0;
         return new EchoedPrompt(

@@ -196,6 +196,7 @@ final class VirtualGeneration {
                     world.scheduler()
                             .after(Math.max(1, delayMillis), () -> handle(new Event.RetryDue()));
             case RoutingAction.Release(var ticket) -> gateway.routeService().release(ticket);
+            case RoutingAction.Yield(var query) -> pollCapacity(query);
             case RoutingAction.AdmitResumed _, RoutingAction.Measure _, RoutingAction.Select _ ->
                     world.reportViolation(
                             "session %s is a new request of known size, but asks for %s"
