@@ -29,7 +29,7 @@ final class DataDirectory implements AutoCloseable {
 
     /** The files that may exist before the first start. */
     private static final String OWN_FILES =
-            "lock|identity.*|surroundings.*|tls|(home|public-address)(\\.partial)?|certificate-options.*";
+            "lock|identity.*|surroundings.*|tls|(home|public-address|options)(\\.partial)?|certificate-options.*";
 
     private final Path path;
     private final FileChannel lockChannel;

@@ -74,7 +74,7 @@ class SavedAddressesTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"coordinator", "worker"})
-    void permissionToListenUnencryptedIsNotSaved(String command) throws IOException {
+    void aSavedAddressIsNoPermissionToListenUnencrypted(String command) throws IOException {
         Path folder = Files.createDirectory(data.resolve(command));
         new SavedAddresses(new Endpoint("0.0.0.0", 7400), List.of(), false).write(folder);
         InProcessCli.Run run = InProcessCli.run(Map.of(), command, "--data", data.toString());

@@ -10,15 +10,18 @@ import coop.sahkar.coordinator.gateway.core.CertificateSource.PemFiles;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.PoolCa;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.OptionalInt;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import picocli.CommandLine;
+import picocli.CommandLine.Model.CommandSpec;
 
 class CertificateOptionsTest {
     private static final PublicAddress NAME = new PublicAddress("pool.test", 443);
@@ -29,24 +32,31 @@ class CertificateOptionsTest {
         return CommandLine.populateCommand(new CertificateOptions(), arguments);
     }
 
+    /** Parses the options over those of earlier starts, and saves them. */
+    private CertificateOptions load(@Nullable PublicAddress founded, String... arguments) {
+        CertificateOptions options = new CertificateOptions();
+        CommandSpec command = new CommandLine(options).parseArgs(arguments).commandSpec();
+        SavedOptions saved = SavedOptions.load(command, folder, _ -> {});
+        options.setDefaultsOfNewPool(founded, saved);
+        saved.save();
+        return options;
+    }
+
     private CertificateSource start(String... arguments) {
-        parse(arguments).save(folder);
-        return CertificateOptions.source(folder, NAME);
+        return load(null, arguments).source(folder, NAME);
     }
 
     @Test
     void aNewPoolAtAPublicIpAddressGetsAcmeAndAnExistingOneMustAsk() {
         PublicAddress address = new PublicAddress("203.0.113.7", 443);
-        assertThat(CertificateOptions.source(folder, address)).isEqualTo(new PoolCa());
+        assertThat(load(null).source(folder, address)).isEqualTo(new PoolCa());
         for (PublicAddress founded :
                 List.of(
                         new PublicAddress("192.168.1.7", 443),
                         new PublicAddress("203.0.113.7", 8443),
                         address)) {
-            CertificateOptions options = parse();
-            options.setDefaultsOfNewPool(founded);
-            options.save(folder);
-            assertThat(CertificateOptions.source(folder, founded) instanceof Acme)
+            load(founded);
+            assertThat(load(null).source(folder, founded) instanceof Acme)
                     .isEqualTo(founded.equals(address));
         }
     }
@@ -61,9 +71,9 @@ class CertificateOptionsTest {
                                 null,
                                 null,
                                 folder.resolve("acme")));
-        assertThat(CertificateOptions.source(folder, new PublicAddress("::1", 443)))
+        assertThat(load(null).source(folder, new PublicAddress("::1", 443)))
                 .isEqualTo(new PoolCa());
-        assertThat(CertificateOptions.source(folder, null)).isEqualTo(new PoolCa());
+        assertThat(load(null).source(folder, null)).isEqualTo(new PoolCa());
     }
 
     @Test
@@ -97,14 +107,14 @@ class CertificateOptionsTest {
     private OptionalInt redirectPort(int listenPort) {
         SavedAddresses saved =
                 new SavedAddresses(new Endpoint("0.0.0.0", listenPort), List.of(), false);
-        return CertificateOptions.redirectPort(folder, new GatewayEndpoints(saved, NAME));
+        return load(null).redirectPort(new GatewayEndpoints(saved, NAME));
     }
 
     @Test
     void port80IsUsedOnlyBesidePort443() {
         assertThat(redirectPort(443)).hasValue(80);
         assertThat(redirectPort(7311)).isEmpty();
-        parse("--redirect-port=OFF").save(folder);
+        load(null, "--redirect-port=OFF");
         assertThat(redirectPort(443)).isEmpty();
     }
 

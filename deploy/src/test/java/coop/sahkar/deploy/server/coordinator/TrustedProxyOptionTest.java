@@ -3,6 +3,7 @@ package coop.sahkar.deploy.server.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -12,9 +13,10 @@ class TrustedProxyOptionTest {
     @TempDir private Path folder = Path.of("");
 
     private String start(String... arguments) {
-        return CommandLine.populateCommand(new TrustedProxyOption(), arguments)
-                .resolve(folder)
-                .toString();
+        TrustedProxyOption option = new TrustedProxyOption();
+        var command = new CommandLine(option).parseArgs(arguments).commandSpec();
+        SavedOptions.load(command, folder, _ -> {}).save();
+        return option.proxies().toString();
     }
 
     @Test

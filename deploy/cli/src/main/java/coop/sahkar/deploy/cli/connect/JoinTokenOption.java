@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli.connect;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.proto.TextFile;
 import coop.sahkar.proto.tls.JoinToken;
 import java.io.BufferedReader;
@@ -29,6 +30,7 @@ public final class JoinTokenOption {
             paramLabel = "FILE",
             description = {
                 "First join a co-operative with the token in this file, or on stdin for -. SAHKAR_JOIN may hold the token itself. The token is used once: the certificate is stored in the data folder and renewed automatically."
+                        + SavedOptions.NOT_REMEMBERED
             })
     private @Nullable String source;
 

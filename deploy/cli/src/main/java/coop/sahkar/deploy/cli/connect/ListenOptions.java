@@ -4,6 +4,8 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
@@ -17,6 +19,7 @@ import picocli.CommandLine.Option;
 public final class ListenOptions {
     private static final Endpoint DEFAULT_LISTEN = new Endpoint("127.0.0.1", 0);
 
+    @Remembered(in = Store.STATE, reset = "127.0.0.1:0")
     @Option(
             names = "--listen",
             paramLabel = "HOST:PORT",
@@ -25,11 +28,12 @@ public final class ListenOptions {
                     "Address where workers connect to this process; port 0 picks a free port. Default for a worker: its previous address, initially 127.0.0.1:0 (this machine only). Default for publish, with a certificate: the local address that routes to the coordinator.")
     private @Nullable Endpoint listen;
 
+    @Remembered(in = Store.STATE, reset = "default")
     @Option(
             names = "--advertise",
             paramLabel = "HOST",
             description =
-                    "Host name that workers use to reach this machine. Default: the host of --listen, or the machine's host name for 0.0.0.0; a worker remembers it until 'default'.")
+                    "Host name that workers use to reach this machine. Default: the host of --listen, or the machine's host name for 0.0.0.0.")
     private @Nullable String advertised;
 
     public Endpoint listen() {

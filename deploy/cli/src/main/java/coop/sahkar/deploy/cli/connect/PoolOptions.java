@@ -7,6 +7,9 @@ import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.tls.Transport;
@@ -34,6 +37,7 @@ public class PoolOptions {
     /** The node kinds whose folders provide defaults, most authoritative first. */
     private static final List<String> NODE_KINDS = List.of("coordinator", "client", "worker");
 
+    @Remembered(in = Store.STATE)
     @Option(
             names = {"-c", "--coordinator"},
             paramLabel = "HOST:PORT",
@@ -52,6 +56,7 @@ public class PoolOptions {
             description = {
                 "Use TLS, and trust only coordinators of the co-operative with this CA certificate (ca.pem).",
                 "Default: that of this machine's coordinator or worker; otherwise public CAs for an https:// address, and no encryption for any other."
+                        + SavedOptions.NOT_REMEMBERED
             })
     private @Nullable Path caFile;
 

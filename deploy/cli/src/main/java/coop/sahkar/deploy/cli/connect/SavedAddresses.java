@@ -21,7 +21,7 @@ import picocli.CommandLine.TypeConversionException;
 
 /**
  * A node's listen and advertised addresses, saved in the file {@code addresses} in its data folder
- * as defaults for later starts. Secrets and the plaintext opt-in are never saved.
+ * as defaults for later starts.
  *
  * @param listen the listen address
  * @param advertised the explicitly advertised addresses; empty if none

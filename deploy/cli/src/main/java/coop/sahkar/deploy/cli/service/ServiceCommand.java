@@ -9,6 +9,7 @@ import coop.sahkar.base.process.WindowsProcess;
 import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.install.Advice;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
 import coop.sahkar.donor.Programs;
@@ -91,7 +92,7 @@ public final class ServiceCommand extends Subcommand {
         usage.description(
                 "Run %s as a service.".formatted(commands),
                 "",
-                "Options after %s are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options. On Linux this is a systemd service: as root a system service, otherwise a user service. On macOS it is a LaunchAgent. On Windows a worker starts at sign-in."
+                "Options after %s are passed to that command. The service also reads the settings file, but not your environment. Installing again restarts it with the new options; the command remembers those that you omit. On Linux this is a systemd service: as root a system service, otherwise a user service. On macOS it is a LaunchAgent. On Windows a worker starts at sign-in."
                         .formatted(commands),
                 "");
     }
@@ -159,6 +160,9 @@ public final class ServiceCommand extends Subcommand {
 
     private int install(ServiceManager manager, CommandSpec wrapped)
             throws IOException, InterruptedException {
+        if (command.equals("worker")) { // The drain timeout may be a remembered one.
+            var _ = SavedOptions.load(wrapped, workerFolder(wrapped).path(), this::note);
+        }
         Path launcher =
                 DonorInstallation.current()
                         .map(DonorInstallation::stableLauncher)

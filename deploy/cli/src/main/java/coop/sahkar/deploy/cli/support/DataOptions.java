@@ -19,6 +19,7 @@ public final class DataOptions {
                 "Keep data under this folder. Default: ~/.local/share/sahkar.",
                 "Each coordinator and each worker on a machine needs its own subfolder;"
                         + " give a second worker a different --data."
+                        + SavedOptions.NOT_REMEMBERED
             })
     private @Nullable Path data;
 

@@ -190,6 +190,11 @@ public final class Settings implements IDefaultValueProvider {
         return find(argument).map(Setting::source);
     }
 
+    /** True if the settings file sets an option, and the environment does not. */
+    boolean isInFile(ArgSpec argument) {
+        return find(argument).filter(file::containsValue).isPresent();
+    }
+
     /** A blank value selects the built-in default. */
     private Optional<Setting> find(ArgSpec argument) {
         if (!(argument instanceof OptionSpec option)

@@ -30,7 +30,8 @@ public abstract class Subcommand implements Callable<Integer> {
             names = "--config",
             paramLabel = "FILE",
             description =
-                    "Read settings from this file instead of ~/.config/sahkar/config.properties.")
+                    "Read settings from this file instead of ~/.config/sahkar/config.properties."
+                            + SavedOptions.NOT_REMEMBERED)
     @SuppressWarnings("UnusedVariable") // Read by Settings before the options are parsed.
     private @Nullable Path config;
 
@@ -38,7 +39,9 @@ public abstract class Subcommand implements Callable<Integer> {
 
     @Option(
             names = {"-v", "--verbose"},
-            description = "Log more on stderr: -v for progress, -vv for debug output.")
+            description =
+                    "Log more on stderr: -v for progress, -vv for debug output."
+                            + SavedOptions.NOT_REMEMBERED)
     void verbose(boolean[] flags) {
         verbosity = flags.length;
         Logging.setVerbosity(verbosity);
@@ -52,6 +55,11 @@ public abstract class Subcommand implements Callable<Integer> {
     /** The whole command line, as it was typed. */
     protected List<String> arguments() {
         return spec.commandLine().getParseResult().originalArgs();
+    }
+
+    /** This command's model, with the parsed values. */
+    protected CommandSpec command() {
+        return spec;
     }
 
     /** The {@code sahkar} command itself. */

@@ -1,9 +1,13 @@
 package coop.sahkar.deploy.cli.worker;
 
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
+import coop.sahkar.deploy.cli.support.UnsetOption;
 import coop.sahkar.donor.Controls;
 import coop.sahkar.donor.Limit;
 import coop.sahkar.donor.service.AutomaticStart;
 import java.util.EnumMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Predicate;
@@ -16,6 +20,7 @@ import picocli.CommandLine.Spec;
 import picocli.CommandLine.TypeConversionException;
 
 /** The options that set a donor's limits. Each is checked when parsed, and kept as it was typed. */
+@Remembered(in = Store.STATE, reset = "default")
 public final class LimitOptions {
     @Spec(Spec.Target.MIXEE)
     private CommandSpec spec = CommandSpec.create();
@@ -48,6 +53,14 @@ public final class LimitOptions {
                 "Default: auto."
             })
     private @Nullable String gpu;
+
+    @Option(
+            names = "--gpu-layers",
+            paramLabel = "N",
+            hidden = true,
+            converter = Gpu.class,
+            description = "Former name of --gpu.")
+    private @Nullable String gpuLayers;
 
     @Option(
             names = "--gpu-cards",
@@ -209,7 +222,7 @@ public final class LimitOptions {
                 switch (limit) {
                     case MEMORY -> memory;
                     case VRAM -> vram;
-                    case GPU -> gpu;
+                    case GPU -> gpu == null ? gpuLayers : gpu;
                     case GPU_CARDS -> gpuCards;
                     case KEEP_AWAKE -> keepAwake;
                     case AUTO_UPGRADE -> autoUpgrade;
@@ -232,7 +245,13 @@ public final class LimitOptions {
     }
 
     private boolean isOnCommandLine(Limit limit) {
-        return spec.commandLine().getParseResult().hasMatchedOption("--" + limit.key());
+        List<String> unset = UnsetOption.names(spec);
+        return (limit == Limit.GPU
+                        ? Stream.of("--gpu", "--gpu-layers")
+                        : Stream.of("--" + limit.key()))
+                .anyMatch(option ->
+                        unset.contains(option)
+                                || spec.commandLine().getParseResult().hasMatchedOption(option));
     }
 
     /** Applies the options on the command line. */

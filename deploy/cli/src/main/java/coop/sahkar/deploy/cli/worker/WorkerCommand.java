@@ -24,10 +24,14 @@ import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.MachineName;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
 import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
+import coop.sahkar.deploy.cli.support.UnsetOption;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.donor.AutoUpgrade;
 import coop.sahkar.donor.Controls;
@@ -76,7 +80,7 @@ import picocli.CommandLine.Option;
             "",
             "The coordinator assigns the layers; the worker downloads, verifies and serves them until Ctrl-C. It then hands its sessions over to other workers, keeps serving layers that only it holds until another worker has them, and exits; a second Ctrl-C exits immediately. Downloaded layers stay in its data folder for the next start.",
             "",
-            "Limits such as --memory and --hours are remembered for later starts; 'default' removes one. 'sahkar limits' and the worker's page change them while it runs.",
+            "Options are remembered for later starts, and '--unset NAME' removes one. 'sahkar limits' and the worker's page change limits such as --memory and --hours while it runs.",
             ""
         },
         footer = {
@@ -104,11 +108,18 @@ public final class WorkerCommand extends Subcommand {
     @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private LimitOptions limits = new LimitOptions();
 
+    @Mixin
+    @SuppressWarnings("UnusedVariable") // Read by SavedOptions.
+    private UnsetOption unset = new UnsetOption();
+
     @Option(
             names = "--join-only",
-            description = "Check the options, join with the token, and exit without serving.")
+            description =
+                    "Check the options, join with the token, and exit without serving."
+                            + SavedOptions.NOT_REMEMBERED)
     private boolean joinOnly;
 
+    @Remembered(in = Store.FIRST_START)
     @Option(
             names = "--id",
             paramLabel = "NAME",
@@ -174,14 +185,6 @@ public final class WorkerCommand extends Subcommand {
     private ExpertLayout expertLayout = ExpertLayout.LAYERS;
 
     @Option(
-            names = "--gpu-layers",
-            paramLabel = "N",
-            hidden = true,
-            converter = GpuUseConverter.class,
-            description = "Former name of --gpu.")
-    private @Nullable GpuOffload gpuLayers;
-
-    @Option(
             names = "--codec",
             paramLabel = "CODEC",
             split = ",",
@@ -206,22 +209,23 @@ public final class WorkerCommand extends Subcommand {
             names = "--speed",
             hidden = true,
             defaultValue = "0",
-            description = "Weight bytes per second to declare instead of measuring.")
+            description =
+                    "Weight bytes per second to declare instead of measuring."
+                            + SavedOptions.NOT_REMEMBERED)
     private long speed;
 
     @Option(
             names = "--exit-with-parent",
             hidden = true,
-            description = "Exit when stdin closes, which means that the parent process is gone.")
+            description =
+                    "Exit when stdin closes, which means that the parent process is gone."
+                            + SavedOptions.NOT_REMEMBERED)
     private boolean exitWithParent;
 
     @Override
     public Integer call() throws InterruptedException {
         WatchdogLink.connect();
-        if (drainSeconds != null && drainSeconds < 0) {
-            throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
-        }
-
+        SavedOptions saved = loadOptions();
         NodeMembership membership = NodeMembership.load(data.path("worker"));
         Time time = timeouts.time();
         pool.withDataFolder(data.explicitFolder());
@@ -235,6 +239,7 @@ public final class WorkerCommand extends Subcommand {
                 new Launch(
                         joinToken,
                         membership,
+                        saved,
                         addresses,
                         previous.equals(Optional.of(addresses.listen())),
                         encrypted);
@@ -274,6 +279,17 @@ public final class WorkerCommand extends Subcommand {
             serve(launch, options, folder, console, shutdown, time);
         }
         return ExitCode.OK;
+    }
+
+    private SavedOptions loadOptions() {
+        SavedOptions saved = SavedOptions.load(command(), data.path("worker"), this::note);
+        if (drainSeconds != null && drainSeconds < 0) {
+            throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
+        }
+        if (saved.isUnset("--coordinator")) {
+            KnownCoordinators.load(data.path("worker")).save(List.of());
+        }
+        return saved;
     }
 
     private static void halt(WorkerFolder folder) {
@@ -517,6 +533,7 @@ public final class WorkerCommand extends Subcommand {
     private final class Launch {
         private final @Nullable JoinToken joinToken;
         private final NodeMembership membership;
+        private final SavedOptions saved;
         private final SavedAddresses addresses;
         private final boolean encrypted;
 
@@ -528,20 +545,24 @@ public final class WorkerCommand extends Subcommand {
         Launch(
                 @Nullable JoinToken joinToken,
                 NodeMembership membership,
+                SavedOptions saved,
                 SavedAddresses addresses,
                 boolean addressHasWorked,
                 boolean encrypted) {
             this.joinToken = joinToken;
             this.membership = membership;
+            this.saved = saved;
             this.addresses = addresses;
             this.addressHasWorked = addressHasWorked;
             this.encrypted = encrypted;
         }
 
         /**
-         * Remembers the addresses as they were given, for when the machine returns to its network.
+         * Saves the options, and the addresses as they were given, for when the machine returns to
+         * its network.
          */
         void save() {
+            saved.save();
             addresses.write(data.path("worker"));
             addressHasWorked = true;
         }
@@ -598,7 +619,7 @@ public final class WorkerCommand extends Subcommand {
                                                 : current.advertised().getFirst())
                                 .library(llama)
                                 .gpu(
-                                        (gpuLayers == null ? controls.gpu() : gpuLayers)
+                                        controls.gpu()
                                                 .onCards(controls.gpuCards())
                                                 .withExperts(expertLayout))
                                 .dedicatedProcess()

@@ -9,16 +9,20 @@ import coop.sahkar.deploy.cli.connect.PublicAddressConverter;
 import coop.sahkar.deploy.cli.connect.SavedAddresses;
 import coop.sahkar.deploy.cli.connect.SavedPublicAddress;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
 import java.nio.file.Path;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.TypeConversionException;
 
 /** The options that set a gateway's addresses, resolved against those of its previous start. */
+@Remembered(in = Store.STATE)
 final class AddressOptions {
     private static final Endpoint DEFAULT_LISTEN =
             new Endpoint("127.0.0.1", GatewayOptions.DEFAULT_PORT);
@@ -28,6 +32,7 @@ final class AddressOptions {
 
     private static final List<String> LOOPBACK_NAMES = List.of("127.0.0.1", "localhost");
 
+    @Remembered(in = Store.STATE, reset = "off")
     @Option(
             names = "--public",
             paramLabel = "NAME[:PORT]",
@@ -65,13 +70,33 @@ final class AddressOptions {
                     "Host names and addresses for its certificate, in addition to those of --public and --advertise. Default: the previous ones, initially that of --listen, and localhost.")
     private List<String> hosts = List.of();
 
+    private Predicate<String> isUnset = _ -> false;
+
+    /** Ignores the previous values of the options that match. */
+    void unset(Predicate<String> options) {
+        isUnset = options;
+    }
+
     /** Resolves the addresses for a coordinator with this data folder. */
     GatewayEndpoints resolve(Path folder) {
         Optional<PublicAddress> previous = SavedPublicAddress.read(folder);
         PublicAddress current = publicName == null ? previous.orElse(null) : parse(publicName);
+        if (isUnset.test("--listen")) {
+            listen = current == null ? DEFAULT_LISTEN : derived(current);
+        }
+        SavedAddresses resolved = resolve(folder, previous, current);
+        return new GatewayEndpoints(
+                isUnset.test("--advertise")
+                        ? new SavedAddresses(resolved.listen(), List.of(), resolved.restored())
+                        : resolved,
+                current);
+    }
+
+    private SavedAddresses resolve(
+            Path folder, Optional<PublicAddress> previous, @Nullable PublicAddress current) {
         SavedAddresses plain = SavedAddresses.resolve(folder, listen, advertised, DEFAULT_LISTEN);
         if (current == null) {
-            return new GatewayEndpoints(plain, null);
+            return plain;
         }
         Optional<SavedAddresses> saved = SavedAddresses.read(folder);
         Endpoint chosenListen =
@@ -91,8 +116,7 @@ final class AddressOptions {
                 own = withNewPort(old, saved.get().listen(), newListen);
             }
         }
-        return new GatewayEndpoints(
-                new SavedAddresses(newListen, own, listen == null && saved.isPresent()), current);
+        return new SavedAddresses(newListen, own, listen == null && saved.isPresent());
     }
 
     private static Endpoint derived(PublicAddress address) {
@@ -122,9 +146,10 @@ final class AddressOptions {
      * The names for the coordinator's certificate, most important first. Previous names stay unless
      * {@code --host} replaces them, so that clients which still use them keep working.
      *
-     * @param previous the names in the current certificate; empty if there is none
+     * @param current the names in the current certificate; empty if there is none
      */
-    List<String> certificateHosts(GatewayEndpoints endpoints, List<String> previous) {
+    List<String> certificateHosts(GatewayEndpoints endpoints, List<String> current) {
+        List<String> previous = isUnset.test("--host") ? List.of() : current;
         Set<String> names = new LinkedHashSet<>();
         PublicAddress publicAddress = endpoints.publicAddress();
         if (publicAddress != null) {

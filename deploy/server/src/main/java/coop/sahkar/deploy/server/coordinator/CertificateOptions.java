@@ -1,7 +1,6 @@
 package coop.sahkar.deploy.server.coordinator;
 
 import com.google.common.net.InetAddresses;
-import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -9,70 +8,66 @@ import coop.sahkar.coordinator.gateway.core.CertificateSource;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.Acme;
 import coop.sahkar.coordinator.gateway.core.CertificateSource.PemFiles;
 import coop.sahkar.coordinator.gateway.tls.FileCertificates;
-import coop.sahkar.proto.tls.PrivateFiles;
+import coop.sahkar.deploy.cli.support.OptionsFile;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.proto.tls.PublicTrust;
 import coop.sahkar.proto.web.EnvProxySelector;
 import java.io.IOException;
-import java.io.Reader;
-import java.io.StringWriter;
 import java.net.URI;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.util.Optional;
+import java.util.Map;
 import java.util.OptionalInt;
-import java.util.Properties;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options for the public certificate, which are saved in the data folder for later starts. */
+/** The options for the public certificate. */
 final class CertificateOptions {
-    static final String FILE_NAME = "certificate-options";
     private static final String ACME_FOLDER = "acme";
     private static final int HTTP_PORT = 80;
     private static final int MAX_PORT = 65_535;
     private static final String OFF = "off";
 
-    // Keys of the saved file:
-    private static final String ACME = "acme";
-    private static final String DIRECTORY = "acme-directory";
-    private static final String ROOTS = "acme-ca";
-    private static final String EMAIL = "acme-email";
-    private static final String CHAIN = "tls-cert";
-    private static final String KEY = "tls-key";
-    private static final String REDIRECT = "redirect-port";
-
+    @Remembered(replaces = {"--no-acme", "--tls-cert", "--tls-key"})
     @Option(
             names = "--acme",
             description =
                     "Get and renew a certificate for the --public address from an ACME CA, which connects to port 443. This accepts the CA's terms of service. It is the default for a DNS name, and for a new pool at a public IP address; pass it to undo --no-acme or --tls-cert.")
     private boolean acme;
 
+    @Remembered(replaces = {"--acme", "--tls-cert", "--tls-key"})
     @Option(
             names = "--no-acme",
-            description =
-                    "Use no public certificate, for example behind a proxy that has one. Saved for later starts, like the other certificate options.")
+            description = "Use no public certificate, for example behind a proxy that has one.")
     private boolean noAcme;
 
+    @Remembered(replaces = {"--no-acme", "--tls-cert", "--tls-key"})
     @Option(
             names = "--acme-directory",
             paramLabel = "URL",
             description = "The ACME CA's directory. Default: Let's Encrypt.")
     private @Nullable String directory;
 
+    @Remembered(
+            replaces = {"--no-acme", "--tls-cert", "--tls-key"},
+            dependsOn = "--acme-directory")
     @Option(
             names = "--acme-ca",
             paramLabel = "FILE",
             description = "The root certificate of a private --acme-directory, in PEM.")
     private @Nullable Path roots;
 
+    @Remembered(replaces = {"--no-acme", "--tls-cert", "--tls-key"})
     @Option(
             names = "--acme-email",
             paramLabel = "ADDRESS",
             description = "Contact address for a new ACME account. Default: none.")
     private @Nullable String email;
 
+    @Remembered(dependsOn = "--tls-key")
     @Option(
             names = "--tls-cert",
             paramLabel = "FILE",
@@ -80,6 +75,7 @@ final class CertificateOptions {
                     "Give browsers and SDKs this PEM certificate chain, such as certbot's fullchain.pem, instead of using ACME. It is reloaded when it changes.")
     private @Nullable Path chain;
 
+    @Remembered(dependsOn = "--tls-cert")
     @Option(
             names = "--tls-key",
             paramLabel = "FILE",
@@ -94,8 +90,24 @@ final class CertificateOptions {
     private @Nullable String redirectPort;
 
     /**
-     * Rejects bad values on the command line, before anything is created. Saved files that have
+     * Returns a copy with the options that match, for {@link #check}. Remembered files that have
      * become unusable do not stop a coordinator, which reports them while it runs.
+     */
+    CertificateOptions only(Predicate<String> options) {
+        CertificateOptions copy = new CertificateOptions();
+        copy.acme = acme && options.test("--acme");
+        copy.noAcme = noAcme && options.test("--no-acme");
+        copy.directory = options.test("--acme-directory") ? directory : null;
+        copy.roots = options.test("--acme-ca") ? roots : null;
+        copy.email = options.test("--acme-email") ? email : null;
+        copy.chain = options.test("--tls-cert") ? chain : null;
+        copy.key = options.test("--tls-key") ? key : null;
+        copy.redirectPort = options.test("--redirect-port") ? redirectPort : null;
+        return copy;
+    }
+
+    /**
+     * Rejects bad values, before anything is created.
      *
      * @param encrypted whether the coordinator will have a node certificate
      */
@@ -178,132 +190,57 @@ final class CertificateOptions {
      * Makes ACME the default of a new pool at a public IP address. An existing one must ask for it,
      * because its clients trust only the pool's own CA.
      */
-    void setDefaultsOfNewPool(@Nullable PublicAddress address) {
+    void setDefaultsOfNewPool(@Nullable PublicAddress address, SavedOptions saved) {
         acme |=
                 !noAcme
                         && chain == null
                         && address != null
                         && address.port() == PublicAddress.HTTPS_PORT
                         && hasGlobalAddress(address);
+        saved.setFlag("--acme", acme);
     }
 
     /** Asks the coordinator of a data folder to renew; false if it has no certificate from ACME. */
     static boolean requestRenewal(Path folder) throws IOException {
         Path acmeFolder = folder.resolve(ACME_FOLDER);
-        Properties saved = read(folder);
+        Map<String, String> saved = OptionsFile.read(folder);
         if (!Files.isDirectory(acmeFolder)
-                || saved.containsKey(CHAIN)
-                || OFF.equals(saved.getProperty(ACME))) {
+                || saved.containsKey("tls-cert")
+                || saved.containsKey("no-acme")) {
             return false;
         }
         Files.write(acmeFolder.resolve(Acme.RENEWAL_REQUEST), new byte[0]);
         return true;
     }
 
-    /** Saves the options on the command line over those of earlier starts. */
-    void save(Path folder) {
-        Properties saved = read(folder);
-        Properties merged = merge(saved);
-        if (merged.equals(saved)) {
-            return;
-        }
-        try {
-            StringWriter text = new StringWriter();
-            merged.store(text, null);
-            PrivateFiles.write(
-                    folder.resolve(FILE_NAME), text.toString().getBytes(StandardCharsets.UTF_8));
-        } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "%s cannot be written (%s)."
-                            .formatted(folder.resolve(FILE_NAME), FileErrors.reason(e)),
-                    e);
-        }
-    }
-
-    private Properties merge(Properties saved) {
-        Properties merged = new Properties();
-        merged.putAll(saved);
-        if (noAcme || requestsAcme()) {
-            merged.setProperty(ACME, noAcme ? OFF : "on");
-            merged.remove(CHAIN);
-            merged.remove(KEY);
-        }
-        // Links stay unresolved: certbot points them to each new certificate.
+    /** Returns the source that the options select. */
+    CertificateSource source(Path folder, @Nullable PublicAddress address) {
         if (chain != null && key != null) {
-            merged.setProperty(CHAIN, chain.toAbsolutePath().toString());
-            merged.setProperty(KEY, key.toAbsolutePath().toString());
+            return new PemFiles(chain.toAbsolutePath(), key.toAbsolutePath());
         }
-        if (directory != null) {
-            String url = parseDirectory(directory).toString();
-            if (!url.equals(merged.setProperty(DIRECTORY, url))) {
-                merged.remove(ROOTS);
-            }
-        }
-        if (roots != null) {
-            merged.setProperty(ROOTS, roots.toAbsolutePath().toString());
-        }
-        if (email != null) {
-            merged.setProperty(EMAIL, normalizeEmail(email));
-        }
-        if (redirectPort != null) {
-            merged.setProperty(REDIRECT, redirectPort.strip());
-        }
-        return merged;
-    }
-
-    /** Returns the source that the saved options select. */
-    static CertificateSource source(Path folder, @Nullable PublicAddress address) {
-        Properties saved = read(folder);
-        if (saved.containsKey(CHAIN) && saved.containsKey(KEY)) {
-            return new PemFiles(Path.of(saved.getProperty(CHAIN)), Path.of(saved.getProperty(KEY)));
-        }
-        if (address == null
-                || OFF.equals(saved.getProperty(ACME, hasDnsName(address) ? "on" : OFF))) {
+        if (address == null || noAcme || !(requestsAcme() || hasDnsName(address))) {
             return new CertificateSource.PoolCa();
         }
         return new Acme(
                 address.host(),
-                value(saved, DIRECTORY)
-                        .map(CertificateOptions::parseDirectory)
-                        .orElse(Acme.LETS_ENCRYPT),
-                value(saved, ROOTS).map(Path::of).orElse(null),
-                value(saved, EMAIL).orElse(null),
+                directory == null ? Acme.LETS_ENCRYPT : parseDirectory(directory),
+                roots == null ? null : roots.toAbsolutePath(),
+                email == null || normalizeEmail(email).isEmpty() ? null : normalizeEmail(email),
                 folder.resolve(ACME_FOLDER));
     }
 
-    /** Returns the port for HTTP redirects that the saved options select; empty for none. */
-    static OptionalInt redirectPort(Path folder, GatewayEndpoints endpoints) {
+    /** Returns the port for HTTP redirects that the options select; empty for none. */
+    OptionalInt redirectPort(GatewayEndpoints endpoints) {
+        if (redirectPort != null) {
+            return parsePort(redirectPort);
+        }
         PublicAddress address = endpoints.publicAddress();
         // With another listen port, a proxy or a router owns the standard ports.
         boolean standard =
                 address != null
                         && address.port() == PublicAddress.HTTPS_PORT
                         && endpoints.listen().port() == PublicAddress.HTTPS_PORT;
-        return value(read(folder), REDIRECT)
-                .map(CertificateOptions::parsePort)
-                .orElse(standard ? OptionalInt.of(HTTP_PORT) : OptionalInt.empty());
-    }
-
-    private static Optional<String> value(Properties saved, String name) {
-        return Optional.ofNullable(saved.getProperty(name)).filter(text -> !text.isEmpty());
-    }
-
-    private static Properties read(Path folder) {
-        Path file = folder.resolve(FILE_NAME);
-        Properties saved = new Properties();
-        if (Files.exists(file)) {
-            try (Reader reader = Files.newBufferedReader(file)) {
-                saved.load(reader);
-            } catch (IOException | IllegalArgumentException e) {
-                throw new CommandFailure(
-                        ExitCode.FAILED,
-                        "%s cannot be read (%s); delete it and specify the certificate options again."
-                                .formatted(file, FileErrors.reason(e)),
-                        e);
-            }
-        }
-        return saved;
+        return standard ? OptionalInt.of(HTTP_PORT) : OptionalInt.empty();
     }
 
     private static URI parseDirectory(String text) {

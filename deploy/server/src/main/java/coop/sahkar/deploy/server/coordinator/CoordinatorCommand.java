@@ -13,6 +13,8 @@ import coop.sahkar.deploy.cli.connect.JoinTokenOption;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.help.CommonOptions;
 import coop.sahkar.deploy.cli.support.OutputOption;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.tls.JoinToken;
@@ -48,7 +50,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Run a coordinator and its gateway.",
             "",
-            "Workers report to the coordinator, which assigns them layers. Clients send requests through its gateway.",
+            "Workers report to the coordinator, which assigns them layers. Clients send requests through its gateway. Options are remembered for later starts, and '--unset NAME' removes one.",
             "",
             "It stores models and placement in its data folder and resumes from there after a restart. It stops on Ctrl-C, or with exit code 7 when its disk is full: free some space and start it again.",
             "",
@@ -79,6 +81,7 @@ public final class CoordinatorCommand extends Subcommand {
 
     @Override
     public Integer call() throws InterruptedException {
+        runner.loadOptions(command(), this::note);
         return runner.run(DEFAULT_ID, null, out(), this::note);
     }
 
@@ -106,6 +109,7 @@ public final class CoordinatorCommand extends Subcommand {
     static final class Init extends Subcommand {
         @Mixin private CoordinatorRunner runner = new CoordinatorRunner();
 
+        @Remembered(in = Store.FIRST_START)
         @Option(
                 names = "--name",
                 paramLabel = "NAME",
@@ -113,6 +117,7 @@ public final class CoordinatorCommand extends Subcommand {
                 description = "Name of the co-operative. Default: ${DEFAULT-VALUE}.")
         private String name = CaBootstrap.DEFAULT_NAME;
 
+        @Remembered(in = Store.FIRST_START)
         @Option(
                 names = "--open",
                 description =
@@ -128,6 +133,7 @@ public final class CoordinatorCommand extends Subcommand {
                                 "%s already holds the data of coordinator %s; run it with 'sahkar coordinator', open it to other machines with 'sahkar home', or choose another folder with --data."
                                         .formatted(runner.dataPath(), existing.id()));
                     });
+            runner.loadOptions(command(), this::note);
             return runner.found(name, open, DEFAULT_ID, out(), this::note);
         }
     }
@@ -165,6 +171,7 @@ public final class CoordinatorCommand extends Subcommand {
         @Override
         public Integer call() throws InterruptedException {
             runner.requireNoStandalonePool();
+            runner.loadOptions(command(), this::note);
             byte[] suffix = new byte[ID_SUFFIX_BYTES];
             new SecureRandom().nextBytes(suffix);
             String newId = DEFAULT_ID + "-" + HexFormat.of().formatHex(suffix);

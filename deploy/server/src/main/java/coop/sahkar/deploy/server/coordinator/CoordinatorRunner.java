@@ -39,8 +39,12 @@ import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.cli.support.Logging;
 import coop.sahkar.deploy.cli.support.ParentMonitor;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
 import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.deploy.cli.support.TimeoutOption;
+import coop.sahkar.deploy.cli.support.UnsetOption;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.time.Time;
@@ -60,7 +64,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -69,6 +75,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.TypeConversionException;
 
@@ -89,6 +96,11 @@ public final class CoordinatorRunner {
 
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
+    @Mixin
+    @SuppressWarnings("UnusedVariable") // Read by SavedOptions.
+    private UnsetOption unset = new UnsetOption();
+
+    @Remembered(in = Store.STATE, reset = "127.0.0.1:" + CoordinatorOptions.DEFAULT_RAFT_PORT)
     @Option(
             names = "--raft-listen",
             paramLabel = "HOST:PORT",
@@ -101,6 +113,7 @@ public final class CoordinatorRunner {
             })
     private @Nullable Endpoint raft;
 
+    @Remembered(in = Store.FIRST_START)
     @Option(
             names = "--id",
             paramLabel = "NAME",
@@ -108,11 +121,13 @@ public final class CoordinatorRunner {
                     "The coordinator's id in the pool. Default: its saved id; initially 'coordinator', or a random id when joining.")
     private @Nullable String id;
 
+    @Remembered(replaces = "--cors-origin")
     @Option(
             names = "--no-cors",
             description = "Do not let web pages of other origins call the API from a browser.")
     private boolean noCors;
 
+    @Remembered(replaces = "--no-cors")
     @Option(
             names = "--cors-origin",
             paramLabel = "ORIGIN",
@@ -155,6 +170,7 @@ public final class CoordinatorRunner {
             })
     private @Nullable Path backup;
 
+    @Remembered(secret = true)
     @Option(
             names = "--backup-command",
             paramLabel = "LINE",
@@ -189,6 +205,7 @@ public final class CoordinatorRunner {
                     "Traffic that this coordinator relays for workers per calendar month; tokens go before downloads. 0 sets no limit. Default: ${DEFAULT-VALUE}.")
     private long relayBudgetBytes;
 
+    @Remembered(secret = true)
     @Option(
             names = "--webhook",
             paramLabel = "URL",
@@ -200,13 +217,17 @@ public final class CoordinatorRunner {
     @Option(
             names = "--exit-with-parent",
             hidden = true,
-            description = "Exit when stdin closes; for programs that spawn coordinators.")
+            description =
+                    "Exit when stdin closes; for programs that spawn coordinators."
+                            + SavedOptions.NOT_REMEMBERED)
     private boolean exitWithParent;
 
     @Option(
             names = "--for-home",
             hidden = true,
-            description = "Follow this machine's addresses; for 'sahkar home'.")
+            description =
+                    "Follow this machine's addresses; for 'sahkar home'."
+                            + SavedOptions.NOT_REMEMBERED)
     private boolean forHome;
 
     /** Whether the coordinator has begun to serve. */
@@ -214,6 +235,19 @@ public final class CoordinatorRunner {
 
     /** Whether a pool that this run founds admits guests and visitors. */
     private boolean open;
+
+    private @Nullable SavedOptions saved;
+
+    /** Completes the command line with the remembered options; every command calls this first. */
+    void loadOptions(CommandSpec command, Consumer<String> note) {
+        SavedSettings.decryptSecrets(dataPath(), note);
+        saved = SavedOptions.load(command, dataPath(), note);
+        addressOptions.unset(saved::isUnset);
+    }
+
+    private SavedOptions saved() {
+        return Objects.requireNonNull(saved);
+    }
 
     /** The clock, with the timeout factor from the command line. */
     Time time() {
@@ -257,7 +291,7 @@ public final class CoordinatorRunner {
                     "--public needs a pool with certificates. Create one with 'sahkar coordinator init --public %s', add certificates to an existing pool with 'sahkar identity init', or join one with --join FILE."
                             .formatted(publicAddress.endpoint()));
         }
-        certificates.check(publicAddress, encrypted);
+        certificates.only(saved()::isGiven).check(publicAddress, encrypted);
         Endpoint raftEndpoint = resolveRaftEndpoint(LastKnownMembership.read(dataPath()));
         expose.check(addresses.saved(), encrypted);
         expose.check(List.of(raftEndpoint), encrypted);
@@ -305,9 +339,9 @@ public final class CoordinatorRunner {
         }
         createCooperative(name, defaultId, note);
         try {
-            certificates.setDefaultsOfNewPool(addresses().publicAddress());
+            certificates.setDefaultsOfNewPool(addresses().publicAddress(), saved());
             // An interrupted start must resume as a public pool, which is closed.
-            certificates.save(dataPath());
+            saved().save();
             SavedPublicAddress.write(dataPath(), addresses().publicAddress());
             return run(defaultId, null, out, note);
         } catch (RuntimeException e) {
@@ -440,25 +474,25 @@ public final class CoordinatorRunner {
             Logging.addLogFile(data.createFolder("logs"), "coordinator");
             Coordinator coordinator = start(options, time, lifetime, note);
             Optional<HomeMachine> home = issueCertificate(coordinator, note).map(lifetime::add);
-            certificates.save(folder);
             GatewayOptions gatewayOptions =
                     gatewayOptions(folder, addresses, origins, note).withHome(home.orElse(null));
             LocalOperatorTools tools =
                     new LocalOperatorTools(coordinator, data.path(""), backupFolder(), publishFrom);
             Gateway gateway = lifetime.add(Gateway.start(coordinator, gatewayOptions, tools));
             GatewayEndpoints bound = addresses.withPort(gateway.port());
-            bound.write(folder);
+            SortedMap<String, String> settings = save(folder, bound, membership);
             String advertisedAddress = bound.advertised().getFirst();
             tools.onGatewayStarted(
                     new Endpoint(endpoint.host(), gateway.port()),
                     Endpoint.parse(advertisedAddress).host());
-            announce(coordinator, bound, gatewayOptions);
+            announce(coordinator, bound, gatewayOptions, settings);
             startBackups(lifetime, coordinator);
             startUpkeep(lifetime, coordinator, gateway, gatewayOptions, bound, tools);
-            home.ifPresent(HomeMachine::start);
+            home.ifPresent(machine -> machine.start(settings));
             started = true;
             printBanner(coordinator, gateway, bound, out, note);
-            CertificateOptions.redirectPort(folder, bound)
+            certificates
+                    .redirectPort(bound)
                     .ifPresent(port ->
                             PublicHttps.startRedirect(
                                     port, coordinator, gatewayOptions, lifetime, note));
@@ -469,6 +503,18 @@ public final class CoordinatorRunner {
                     exitCodeFor(e.getCause()), DamageAdvice.explain(e, folder, backupFolder()), e);
         }
         return ExitCode.OK;
+    }
+
+    /** Saves the options of a start that has succeeded, and returns what backups carry of them. */
+    private SortedMap<String, String> save(
+            Path folder, GatewayEndpoints bound, NodeMembership membership) {
+        if (membership.hasCertificate()) {
+            // Otherwise a restore that lacks the 'tls' folder would serve in plaintext.
+            saved().setFlag("--expose-without-encryption", false);
+        }
+        saved().save();
+        bound.write(folder);
+        return SavedSettings.collect(folder, saved());
     }
 
     /** Starts the coordinator. A new member that stops before it serves gives up its vote. */
@@ -509,7 +555,7 @@ public final class CoordinatorRunner {
         }
         if (!exitWithParent && HomeFolder.isHome(dataPath())) {
             note.accept(
-                    "This is a home pool; 'sahkar home' also starts its worker, and its port for this PC's programs.");
+                    "This is a home pool; 'sahkar home' also starts its worker, and follows this PC's address.");
         }
         coordinator.setCertificateHosts(certificateHosts());
         return Optional.empty();
@@ -521,13 +567,13 @@ public final class CoordinatorRunner {
                 .applyTo(GatewayOptions.defaults(), addresses.listen())
                 .withAddress(addresses.listen().host(), addresses.listen().port())
                 .withPublicAddress(addresses.publicAddress())
-                .withCertificateSource(CertificateOptions.source(folder, addresses.publicAddress()))
+                .withCertificateSource(certificates.source(folder, addresses.publicAddress()))
                 .withExtraAddresses(PreviousListenAddress.keepOpen(folder, addresses, note))
                 .withCors(origins)
                 .withDownloads(downloads(folder))
                 .withExposeRoutes(!noRouteHeaders)
                 .withAliases(modelAliases)
-                .withTrustedProxies(trustedProxies.resolve(folder))
+                .withTrustedProxies(trustedProxies.proxies())
                 .withVisitorVisibility(visitors);
     }
 
@@ -582,7 +628,11 @@ public final class CoordinatorRunner {
         };
     }
 
-    private void announce(Coordinator coordinator, GatewayEndpoints bound, GatewayOptions options) {
+    private void announce(
+            Coordinator coordinator,
+            GatewayEndpoints bound,
+            GatewayOptions options,
+            SortedMap<String, String> settings) {
         Map.of(
                         CoordinatorFeature.COORDINATOR_FEATURE_PUBLIC_CERTIFICATE,
                         !(options.certificateSource() instanceof CertificateSource.PoolCa),
@@ -600,9 +650,7 @@ public final class CoordinatorRunner {
                     }
                 });
         coordinator.announce(
-                bound.advertised().getFirst(),
-                bound.isAdvertisedExplicitly(),
-                SavedSettings.read(dataPath()));
+                bound.advertised().getFirst(), bound.isAdvertisedExplicitly(), settings);
     }
 
     private boolean writesBackups() {

@@ -10,7 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Option;
 
-/** The loopback ports that an encrypted pool may have beside its own. They are not saved. */
+/** The loopback ports that an encrypted pool may have beside its own. */
 final class ExtraPortOptions {
     private static final String LOOPBACK = "127.0.0.1";
 

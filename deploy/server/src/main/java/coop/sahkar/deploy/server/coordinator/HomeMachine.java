@@ -23,6 +23,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.SortedMap;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -74,12 +75,16 @@ final class HomeMachine implements GatewayOptions.Home, AutoCloseable {
         updateCertificate();
     }
 
-    /** Starts following the addresses, once the gateway listens. */
-    void start() {
-        loop.start(this::tick, 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
+    /**
+     * Starts following the addresses, once the gateway listens.
+     *
+     * @param announced the settings that the coordinator has announced
+     */
+    void start(SortedMap<String, String> announced) {
+        loop.start(() -> tick(announced), 0, TICK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
-    private void tick() {
+    private void tick(SortedMap<String, String> announced) {
         PublicAddress current = settings.lanAddress(Optional.of(lanAddress));
         updateCertificate();
         if (!Endpoint.isLoopbackLiteral(current.endpoint())) {
@@ -89,7 +94,8 @@ final class HomeMachine implements GatewayOptions.Home, AutoCloseable {
                 && !coordinator.coordinators().contains(lanAddress.endpoint())) {
             Path folder = data.resolve("coordinator");
             SavedPublicAddress.write(folder, publicAddress());
-            coordinator.moveTo(publicAddress().endpoint(), SavedSettings.read(folder));
+            coordinator.moveTo(
+                    publicAddress().endpoint(), SavedSettings.withFiles(announced, folder));
         }
         announceAt(LanDiscovery.lanAddresses());
         if (workerId.isEmpty()) {

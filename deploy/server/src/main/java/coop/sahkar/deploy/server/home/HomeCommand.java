@@ -6,6 +6,7 @@ import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.LastKnownMembership;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.deploy.cli.connect.HomeFolder;
@@ -19,10 +20,17 @@ import coop.sahkar.deploy.cli.model.ModelLocator;
 import coop.sahkar.deploy.cli.restart.WorkerWatchdog;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.deploy.cli.support.OptionsFile;
+import coop.sahkar.deploy.cli.support.Remembered;
+import coop.sahkar.deploy.cli.support.Remembered.Store;
 import coop.sahkar.deploy.cli.support.ResourceScope;
+import coop.sahkar.deploy.cli.support.SavedOptions;
 import coop.sahkar.deploy.cli.support.Settings;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.deploy.cli.support.UnsetOption;
 import coop.sahkar.deploy.cli.worker.LimitOptions;
+import coop.sahkar.deploy.cli.worker.WorkerCommand;
+import coop.sahkar.deploy.server.coordinator.CoordinatorCommand;
 import coop.sahkar.deploy.server.coordinator.HomeSettings;
 import coop.sahkar.deploy.server.coordinator.TunnelMode;
 import coop.sahkar.donor.Controls;
@@ -38,6 +46,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -56,7 +65,7 @@ import picocli.CommandLine.TypeConversionException;
             "Run a pool on this PC, lend the PC, and print an invitation.", "",
             "The first start founds the pool, or converts that of 'sahkar coordinator' with its models, and creates your operator account. The pool then requires API keys. Other computers in this network reach it at this PC's address, and find it again when that changes.",
                     "",
-            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/guides/home.md has the steps. All options are remembered, and so is a model that is not complete yet. Ctrl-C stops the pool.",
+            "For friends elsewhere, forward a port, join a mesh VPN or start a TCP tunnel, and pass that address to --public; docs/guides/home.md has the steps. Options are remembered until '--unset NAME', and so is a model that is not complete yet. Ctrl-C stops the pool.",
                     ""
         },
         footer = {
@@ -86,6 +95,10 @@ public final class HomeCommand extends Subcommand {
     @Mixin private BackendOffer backend = new BackendOffer();
     @Mixin private LimitOptions limits = new LimitOptions();
 
+    @Mixin
+    @SuppressWarnings("UnusedVariable") // Read by SavedOptions.
+    private UnsetOption unset = new UnsetOption();
+
     @Parameters(
             paramLabel = "MODEL",
             arity = "0..1",
@@ -94,6 +107,7 @@ public final class HomeCommand extends Subcommand {
                     "A GGUF file or a hub's model to add, as for 'sahkar publish'. It replaces a model of the same name. A file is not copied, so keep it where it is.")
     private String model = "";
 
+    @Remembered(in = Store.STATE, reset = "off")
     @Option(
             names = "--public",
             paramLabel = "NAME[:PORT]",
@@ -101,6 +115,7 @@ public final class HomeCommand extends Subcommand {
                     "Where others reach the pool. The default port is 443, or --port for a private address. A DNS name on port 443 gets a certificate from Let's Encrypt, which accepts its terms. Default: the previous value, initially this PC's address; 'off' returns to that.")
     private @Nullable String publicName;
 
+    @Remembered(in = Store.STATE, reset = "off")
     @Option(
             names = "--tunnel",
             paramLabel = "MODE",
@@ -108,6 +123,7 @@ public final class HomeCommand extends Subcommand {
                     "Accept a TCP tunnel's connections on loopback, at the port after --port: proxy if it sends the PROXY protocol, plain if not. Default: the previous value, initially off.")
     private @Nullable TunnelMode tunnel;
 
+    @Remembered(in = Store.STATE, reset = "" + HomeFolder.DEFAULT_PORT)
     @Option(
             names = "--port",
             paramLabel = "PORT",
@@ -117,6 +133,7 @@ public final class HomeCommand extends Subcommand {
                             + ".")
     private @Nullable Integer port;
 
+    @Remembered(in = Store.STATE, reset = "" + GatewayOptions.DEFAULT_PORT)
     @Option(
             names = "--local-port",
             paramLabel = "PORT",
@@ -126,18 +143,22 @@ public final class HomeCommand extends Subcommand {
                             + ".")
     private @Nullable Integer localPort;
 
+    @Remembered(in = Store.FIRST_START)
     @Option(
             names = "--account",
             paramLabel = "NAME",
             description = "The name of your account, at the first start. Default: your user name.")
     private @Nullable String account;
 
+    @Remembered(in = Store.STATE)
     @Option(names = "--no-worker", description = "Do not lend this PC, until a start with --lend.")
     private boolean noWorker;
 
+    @Remembered(in = Store.STATE)
     @Option(names = "--lend", description = "Lend this PC again, after --no-worker.")
     private boolean lend;
 
+    @Remembered(in = Store.STATE, reset = "no")
     @Option(
             names = "--ollama",
             arity = "1",
@@ -146,6 +167,7 @@ public final class HomeCommand extends Subcommand {
                     "Let every program on this PC use Ollama's API as you, without a key, which Ollama's CLI cannot send. Default: the previous value, initially no.")
     private @Nullable Boolean ollama;
 
+    @Remembered(in = Store.STATE, reset = "off")
     @Option(
             names = "--publish-from",
             paramLabel = "DIR",
@@ -153,6 +175,7 @@ public final class HomeCommand extends Subcommand {
                     "Offer this folder's GGUF files on the page /operate. Default: the previous folder, initially none; 'off' returns to that.")
     private @Nullable String publishFrom;
 
+    @Remembered(in = Store.STATE, reset = "127.0.0.1:" + CoordinatorOptions.DEFAULT_RAFT_PORT)
     @Option(
             names = "--raft-listen",
             paramLabel = "HOST:PORT",
@@ -165,33 +188,31 @@ public final class HomeCommand extends Subcommand {
     public Integer call() throws IOException, InterruptedException {
         Path folder = data.path("coordinator");
         requireOwnFolder(folder);
+        SavedOptions saved = loadOptions();
+        Optional<HomeSettings> previous = HomeSettings.read(folder);
         HomeSettings settings = settings(folder);
         boolean invite =
-                HomeSettings.read(folder)
-                        .map(old -> !Objects.equals(old.publicAddress(), settings.publicAddress()))
+                previous.map(old -> !Objects.equals(old.publicAddress(), settings.publicAddress()))
                         .orElse(true);
         Founder founder = new Founder(data.path(""), settings, save(settings));
-        prepareWorker(settings);
+        prepareWorker(settings, saved);
         try (ResourceScope lifetime = new ResourceScope()) {
             // The coordinator stops first, so that the worker does not wait for others to take
             // over.
-            WorkerWatchdog worker = lifetime.add(newWorker());
+            WorkerWatchdog worker = lifetime.add(newWorker(saved));
             HomePool pool =
                     lifetime.add(
                             new HomePool(
-                                    folder, settings, founder, coordinatorOptions(), this::print));
+                                    folder,
+                                    settings,
+                                    founder,
+                                    coordinatorOptions(saved),
+                                    this::print));
             PendingPublisher pending =
                     lifetime.add(
                             new PendingPublisher(
                                     data.path(""), model, commonOptions(), this::print));
-            if (!settings.closed()) {
-                note(
-                        "Converting this machine's pool: it keeps its models, and from now on requires API keys.");
-                pool.startOnLoopback();
-                founder.requireKeys();
-                settings.asClosed(false).write(folder);
-            }
-            pool.start();
+            start(pool, founder, settings, previous);
             List<String> secrets = founder.signUp(accountName());
             if (!settings.prepared() && founder.applyHomeDefaults()) {
                 settings.asClosed(true).write(folder);
@@ -223,9 +244,47 @@ public final class HomeCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private WorkerWatchdog newWorker() {
+    /**
+     * The options file is the worker's, since this command's one option in it is a worker's too.
+     */
+    private SavedOptions loadOptions() {
+        SavedOptions saved =
+                SavedOptions.load(
+                        spec,
+                        data.path("worker"),
+                        this::note,
+                        CoordinatorCommand.class,
+                        WorkerCommand.class);
+        lend |= saved.isUnset("--no-worker");
+        return saved;
+    }
+
+    /** Starts the coordinator. If that fails, a pool that has run keeps its previous settings. */
+    private void start(
+            HomePool pool, Founder founder, HomeSettings settings, Optional<HomeSettings> previous)
+            throws IOException, InterruptedException {
+        Path folder = data.path("coordinator");
+        if (!settings.closed()) {
+            note(
+                    "Converting this machine's pool: it keeps its models, and from now on requires API keys.");
+            pool.startOnLoopback();
+            founder.requireKeys();
+            settings.asClosed(false).write(folder);
+        }
+        try {
+            pool.start();
+        } catch (CommandFailure e) {
+            if (previous.filter(HomeSettings::closed).isPresent()) {
+                previous.get().write(folder);
+            }
+            throw e;
+        }
+    }
+
+    private WorkerWatchdog newWorker(SavedOptions saved) {
         List<String> arguments = new ArrayList<>(List.of("worker", "--exit-with-parent"));
         arguments.addAll(commonOptions());
+        arguments.addAll(saved.unsetArguments(WorkerCommand.class));
         return new WorkerWatchdog(arguments, false, this::print);
     }
 
@@ -290,7 +349,11 @@ public final class HomeCommand extends Subcommand {
                 false,
                 true,
                 false,
-                "");
+                OptionsFile.read(folder)
+                        .getOrDefault("publish-from", "")
+                        .lines()
+                        .findFirst()
+                        .orElse(""));
     }
 
     private HomeSettings settings(Path folder) {
@@ -397,11 +460,13 @@ public final class HomeCommand extends Subcommand {
                 : user.matches(Account.NAME_REGEX) ? user : "founder";
     }
 
-    private List<String> coordinatorOptions() {
-        return Stream.concat(
-                        commonOptions().stream(),
-                        Stream.ofNullable(raft).map(at -> "--raft-listen=" + at))
-                .toList();
+    private List<String> coordinatorOptions(SavedOptions saved) {
+        List<String> options = new ArrayList<>(commonOptions());
+        options.addAll(saved.unsetArguments(CoordinatorCommand.class));
+        if (raft != null) {
+            options.add("--raft-listen=" + raft);
+        }
+        return options;
     }
 
     private List<String> commonOptions() {
@@ -411,9 +476,11 @@ public final class HomeCommand extends Subcommand {
                 .toList();
     }
 
-    private void prepareWorker(HomeSettings settings) throws InterruptedException {
+    private void prepareWorker(HomeSettings settings, SavedOptions saved)
+            throws InterruptedException {
         Controls controls =
                 new WorkerFolder(data.createFolder("worker")).update(limits::applyForChildTo);
+        saved.save();
         KnownCoordinators known = KnownCoordinators.load(data.path("worker"));
         if (!known.all().isEmpty() && !known.all().contains(settings.loopback())) {
             known.save(List.of(settings.loopback())); // The port has changed.

@@ -84,6 +84,8 @@ final class HomePool implements AutoCloseable {
         if (!settings.publishFrom().isEmpty()
                 && Files.isDirectory(Path.of(settings.publishFrom()))) {
             options.add("--publish-from=" + settings.publishFrom());
+        } else {
+            options.add("--unset=publish-from");
         }
         startCoordinator(options);
     }
