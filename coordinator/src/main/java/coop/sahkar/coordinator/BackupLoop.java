@@ -52,6 +52,11 @@ public final class BackupLoop implements AutoCloseable {
      * Starts the loop. The first check is delayed by a minute, so that there is state to back up.
      */
     public BackupLoop start() {
+        try {
+            backups.restrictAccess();
+        } catch (IOException e) {
+            LOG.warn("the existing backups cannot be made private: {}", e.toString());
+        }
         loop.start(this::tick, 1, POLL_MINUTES, TimeUnit.MINUTES);
         return this;
     }

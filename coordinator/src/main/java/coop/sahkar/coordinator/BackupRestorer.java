@@ -21,6 +21,7 @@ import coop.sahkar.coordinator.state.command.Command.SealRecord;
 import coop.sahkar.coordinator.state.command.LogBrokenException;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
+import coop.sahkar.coordinator.state.rules.ModerationRules;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.record.Segment;
@@ -47,6 +48,8 @@ import java.util.stream.Stream;
  */
 public final class BackupRestorer {
     private static final int START_TIMEOUT_MILLIS = 30_000;
+    private static final String LOCKDOWN_REASON =
+            "The pool was restored from a backup, and its accounts are being checked.";
     private static final SecureRandom RANDOM = new SecureRandom();
 
     private BackupRestorer() {}
@@ -56,8 +59,9 @@ public final class BackupRestorer {
      *
      * @param restore the period whose changes are lost
      * @param missing the record's segments that the backup lacks
+     * @param lockedDown whether the pool starts in a lockdown
      */
-    public record Restored(Restore restore, List<Segment> missing) {}
+    public record Restored(Restore restore, List<Segment> missing, boolean lockedDown) {}
 
     /**
      * Restores a backup.
@@ -151,7 +155,10 @@ public final class BackupRestorer {
             Unpacked unpacked = unpack(backup, directory, files, time);
             String raft = createLog(directory.log(), directory.identity(), unpacked.state(), time);
             new LastKnownMembership(raft, true).write(directory.path());
-            return new Restored(unpacked.state().cluster().restore(), unpacked.missing());
+            return new Restored(
+                    unpacked.state().cluster().restore(),
+                    unpacked.missing(),
+                    unpacked.state().accounts().moderation().lockdown().isActive());
         } catch (IOException | RuntimeException e) {
             try {
                 FileTrees.delete(staging);
@@ -187,7 +194,10 @@ public final class BackupRestorer {
                         madeAt == 0,
                         time.unixMillis());
         PoolState state = withoutCoordinators(sealed(old, segments, time), restore);
-        return new Unpacked(RecordRules.restored(state, restore.restoredAtMillis()), missing);
+        long now = restore.restoredAtMillis();
+        return new Unpacked(
+                ModerationRules.holdGuests(RecordRules.restored(state, now), LOCKDOWN_REASON, now),
+                missing);
     }
 
     /**

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.governance.record.Segment;
 import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.proto.files.DurableFiles;
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -49,6 +50,12 @@ public final class BackupStore {
         return BackupFiles.newest(directory);
     }
 
+    /** Makes the backups of earlier releases private. The directory may be a shared one. */
+    void restrictAccess() throws IOException {
+        BackupFiles.list(directory).forEach(PrivateFiles::restrict);
+        PrivateFiles.restrict(directory.resolve(INCOMPLETE_FILE));
+    }
+
     /**
      * Returns whether a backup is due. A backup dated in the future, from before a clock
      * correction, does not count.
@@ -70,12 +77,13 @@ public final class BackupStore {
      * segments replaces only the previous such backup, since older complete ones may have them.
      */
     Saved save(PoolBackup backup, SegmentSource segments) throws IOException {
-        DurableFiles.createDirectories(directory);
+        PrivateFiles.folder(directory);
         Path latest = directory.resolve(INCOMPLETE_FILE);
         freeSpace(
                 backup.estimatedBytes(),
                 segments.missing(backup.state().governance().record()).isEmpty());
-        List<Segment> missing = AtomicFiles.stream(latest, out -> backup.writeTo(out, segments));
+        List<Segment> missing =
+                AtomicFiles.streamPrivately(latest, out -> backup.writeTo(out, segments));
         if (!missing.isEmpty()) {
             return new Saved(latest, missing);
         }

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.raft.SurvivorLog;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.rules.ModerationRules;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.io.IOException;
@@ -27,13 +28,16 @@ import java.util.function.Consumer;
  * files stay, and the next start forgets the former members as it would after a removal.
  */
 public final class QuorumRecovery {
+    private static final String LOCKDOWN_REASON =
+            "The pool has recovered from a failure, and its accounts are being checked.";
+
     private QuorumRecovery() {}
 
     /**
      * Recovers the pool. An interruption leaves either the old group or the new one.
      *
      * @param path the coordinator's data directory
-     * @param progress receives a line before each long step
+     * @param progress receives a line before each long step, and one about a lockdown
      * @return the ids of the former members; empty if there were none, and nothing was changed
      * @throws CoordinatorException if the pool still has a majority, or the recovery fails
      */
@@ -98,11 +102,16 @@ public final class QuorumRecovery {
         Identity successor =
                 new Identity(id, GroupIds.successorOf(group, new SecureRandom()), false);
         FileTrees.delete(directory.stagedLog());
-        var _ = BackupRestorer.createLog(directory.stagedLog(), successor, state, time);
+        PoolState held = ModerationRules.holdGuests(state, LOCKDOWN_REASON, time.unixMillis());
+        var _ = BackupRestorer.createLog(directory.stagedLog(), successor, held, time);
         directory.commitStagedLog(successor);
         LastKnownMembership.read(directory.path())
                 .ifPresent(saved ->
                         StartupSteps.saveMembership(directory.path(), saved.raftEndpoint(), true));
+        if (held.accounts().moderation().lockdown().isActive()) {
+            progress.accept(
+                    "The pool starts in a lockdown. Repeat its latest suspensions, deletions and blocks, then run 'sahkar lockdown off'.");
+        }
         return others;
     }
 }

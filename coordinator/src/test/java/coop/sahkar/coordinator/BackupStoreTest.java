@@ -13,6 +13,7 @@ import coop.sahkar.testing.ManualTime;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -44,6 +45,25 @@ class BackupStoreTest {
                 .doesNotContain("pool-20260303T120000Z.backup");
         assertThat(new BackupStore(folder()).newest())
                 .contains(Instant.parse("2026-03-10T12:00:00Z"));
+    }
+
+    @Test
+    void backupsArePrivateAlsoThoseOfEarlierReleases() throws IOException {
+        try (BackupLoop loop = loop("", new ArrayList<>(), time)) {
+            loop.tick();
+        }
+        Path backup = folder().resolve(names().getFirst());
+        assertThat(mode(folder())).isEqualTo("rwx------");
+        assertThat(mode(backup)).isEqualTo("rw-------");
+
+        Files.setPosixFilePermissions(backup, PosixFilePermissions.fromString("rw-r--r--"));
+        loop("", new ArrayList<>(), time).start().close();
+
+        assertThat(mode(backup)).isEqualTo("rw-------");
+    }
+
+    private static String mode(Path path) throws IOException {
+        return PosixFilePermissions.toString(Files.getPosixFilePermissions(path));
     }
 
     @Test

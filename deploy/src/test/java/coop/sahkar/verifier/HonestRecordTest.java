@@ -2,12 +2,17 @@ package coop.sahkar.verifier;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Exclusion;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.RecordRules;
+import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.deploy.lab.load.PoolHistory;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
@@ -62,6 +67,41 @@ class HonestRecordTest {
 
     private final Random random = new Random(Long.getLong("sahkar.test.seed", 1));
     @TempDir private Path folder = Path.of("");
+
+    @Test
+    void onlyAnUpgradeSetsSafeDefaultsWithoutAVote() throws IOException {
+        PoolState state = TestRecord.released(3);
+        for (Command command :
+                List.of(
+                        new Command.AnnounceCoordinator(
+                                new CoordinatorRecord("alpha", "", FeatureLevel.DONORS, "")),
+                        new Command.RaiseLevel(FeatureLevel.DONORS),
+                        new Command.ChangePolicy(
+                                List.of(new Command.Setting("votes.members_decide", "on")),
+                                List.of()))) {
+            CommandId id = new CommandId(1, random.nextLong());
+            state = Transition.apply(state, new LoggedCommand(id, command)).state();
+        }
+        assertThat(state.membersGovern()).isTrue();
+        PoolHistory pool = new PoolHistory(state, START);
+        assertThat(pool.state().accounts().access().guests().needConsent()).isTrue();
+        assertThat(problems(new TestRecord(pool))).isEmpty();
+
+        TestRecord otherValue = new TestRecord(pool);
+        otherValue.alter("action", "'pool.default_answer_tokens':'0'", "'anonymous':'off'");
+        TestRecord repeated = new TestRecord(pool);
+        repeated.entries.add(repeated.entries.getLast());
+
+        for (TestRecord record : List.of(otherValue, repeated)) {
+            assertThat(problems(record)).singleElement().asString().contains("only a vote");
+        }
+    }
+
+    private List<String> problems(TestRecord record) throws IOException {
+        return record.verify(Files.createTempDirectory(folder, "")).findings().problems().stream()
+                .map(String::valueOf)
+                .toList();
+    }
 
     @Test
     @SystemStage

@@ -36,7 +36,8 @@ public final class Suspensions {
                 ? Optional.of(
                         message(
                                 registry,
-                                "The operators have paused the pool for visitors and new guests",
+                                "The operators have paused the pool for visitors and "
+                                        + (lockdown.sinceMillis() == 0 ? "guests" : "new guests"),
                                 lockdown.reason()))
                 : Optional.empty();
     }

@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.command.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.rules.RecordRules;
+import coop.sahkar.coordinator.state.rules.SafeDefaults;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.util.ArrayList;
@@ -104,11 +105,24 @@ public final class ClusterMonitor implements AutoCloseable {
         trackMembership(members);
         if (members.contains(id) && !view.leaderId().isEmpty()) {
             for (Command command : pendingCommands(members)) {
+                List<Command.Setting> changes =
+                        command instanceof RaiseLevel(int level)
+                                ? SafeDefaults.changes(log.state(), level)
+                                : List.of();
                 log.propose(command)
-                        .ifPresent(refusal ->
-                                LOG.warn("{} was refused: {}", command, refusal.message()));
+                        .ifPresentOrElse(
+                                refusal ->
+                                        LOG.warn("{} was refused: {}", command, refusal.message()),
+                                () -> changes.forEach(ClusterMonitor::logSafeDefault));
             }
         }
+    }
+
+    private static void logSafeDefault(Command.Setting setting) {
+        LOG.info(
+                "the upgrade set {}={}, as in a new pool; 'sahkar policy set' changes it",
+                setting.name(),
+                setting.value());
     }
 
     private void onRemoved() {

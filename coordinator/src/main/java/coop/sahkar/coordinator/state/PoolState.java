@@ -4,6 +4,7 @@ import coop.sahkar.base.ModelNames;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Governance;
+import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.ledger.AccountName;
@@ -135,6 +136,15 @@ public record PoolState(
                                 && !vouchedFor.contains(account.id())
                                 && !governance.members().containsKey(account.id()))
                 .toList();
+    }
+
+    /** Whether the pool has guests, or anyone can become one at this Unix time. */
+    public boolean admitsGuests(long nowMillis) {
+        return accounts.access().openSignup()
+                || !guests().isEmpty()
+                || accounts.invitations().values().stream()
+                        .filter(link -> link.role() == coop.sahkar.governance.Role.GUEST)
+                        .anyMatch(link -> link.state(accounts, nowMillis) == Invitation.State.OPEN);
     }
 
     /**

@@ -15,12 +15,10 @@ import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.json.JsonMapper;
 
 /**
- * Upgrades an open pool of a released version, whose only worker is a guest's. Members keep using
- * it until an operator asks for consent.
+ * Upgrades an open pool of a released version, whose only worker is a guest's. Afterwards it serves
+ * members only if they consent.
  */
 @SystemStage
 class GuestUpgradeIT {
@@ -31,7 +29,7 @@ class GuestUpgradeIT {
     @TempDir private Path scratch = Path.of("");
 
     @Test
-    void routingIsUnchangedUntilConsentIsTurnedOn() throws Exception {
+    void guestsMachinesServeMembersOnlyWithConsent() throws Exception {
         Distribution current = new Distribution(scratch).withDefaultTimeouts();
         Distribution released =
                 current.of(ConfiguredPath.releasedOrSkip("the upgrade of a pool with guests"));
@@ -53,24 +51,19 @@ class GuestUpgradeIT {
             try (Node oldWorker = startWorker(released)) {
                 succeed(HOST, "publish", Distribution.bundledModel().toString());
                 String text = awaitResponse(MEMBER);
-                long generation = status().path("generation").asLong(-1);
-                assertThat(generation).isPositive();
 
                 stop(before);
-                try (Node _ = start(current, HOST, "coordinator")) {
-                    await("the current feature level")
-                            .until(() -> run(HOST, "lockdown", "off").exitCode() == 0);
-                    assertThat(awaitResponse(MEMBER)).isEqualTo(text);
-                    assertThat(status().path("generation").asLong()).isEqualTo(generation);
-                    assertThat(run(MEMBER, "doctor", "--json").out())
-                            .contains("guests_serve_members");
+                try (Node after = start(current, HOST, "coordinator")) {
+                    PublicPool.awaitOutput(after, "the upgrade set guests.need_consent=on");
+                    assertThat(awaitResponse(GUEST)).isEqualTo(text);
+                    assertThat(chat(MEMBER).err()).contains("@anyone");
 
                     stop(oldWorker);
                     try (Node _ = startWorker(current.asInstalledByDonor())) {
-                        assertThat(awaitResponse(MEMBER)).isEqualTo(text);
-                        succeed(HOST, "policy", "set", "guests.need_consent=on");
                         assertThat(awaitResponse(GUEST)).isEqualTo(text);
                         assertThat(chat(MEMBER).err()).contains("@anyone");
+                        succeed(HOST, "policy", "set", "guests.need_consent=off");
+                        assertThat(awaitResponse(MEMBER)).isEqualTo(text);
                     }
                 }
             }
@@ -113,10 +106,6 @@ class GuestUpgradeIT {
 
     private InProcessCli.Run chat(String person) {
         return run(person, "chat", "--temperature", "0", "Who are you?");
-    }
-
-    private JsonNode status() {
-        return JsonMapper.shared().readTree(succeed(HOST, "status", "--json"));
     }
 
     private Node start(Distribution build, String person, String... command) throws IOException {

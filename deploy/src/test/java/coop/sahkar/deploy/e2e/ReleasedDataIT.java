@@ -50,6 +50,7 @@ import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -561,10 +562,75 @@ class ReleasedDataIT {
         });
     }
 
-    /** Only format 3 has a guest with a machine. */
+    /** Format 3 predates the record and lockdowns. */
     @ParameterizedTest
-    @ValueSource(strings = {"0f394533/backup", "3/tls-backup"})
-    void anUpgradedPoolRoutesAsBeforeAndKeepsItsGuests(String backup) throws IOException {
+    @CsvSource({"3/backup, false", "15/backup, true"})
+    void aRestoreHoldsGuestsUntilAnOperatorEndsTheLockdown(String backup, boolean guestsWorker)
+            throws IOException {
+        assertThat(restore(backup))
+                .contains(
+                        "sahkar people suspend",
+                        "sahkar people delete",
+                        "sahkar people block",
+                        "sahkar lockdown off");
+
+        withLog((address, log) -> {
+            await().until(() -> log.state().cluster().level() == FeatureLevel.SUPPORTED);
+            List<String> anyone = List.of(WorkerStandings.ANYONE);
+            String worker = log.state().workers().firstKey();
+            assertThat(new WorkerStandings(log.state()).allows(anyone, worker))
+                    .isEqualTo(!guestsWorker);
+            assertThat(runAsOperator(address, "lockdown")).contains("Suspended: 1 guest and");
+            assertThat(runAsOperator(address, "status"))
+                    .contains("restored from a backup", "sahkar lockdown off");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+
+            runAsOperator(address, "lockdown", "off");
+
+            assertThat(new WorkerStandings(log.state()).allows(anyone, worker)).isTrue();
+            assertThat(runAsOperator(address, "status")).doesNotContain("lockdown");
+        });
+    }
+
+    @Test
+    void aRestoredPoolWithoutGuestsIsNotHeldAndItsFilesArePrivate() throws IOException {
+        assertThat(restore("10/backup")).doesNotContain("sahkar lockdown off");
+        Path backup = Files.createFile(scratch.resolve("pool.backup"));
+        Files.createFile(scratch.resolve("pool.backup.partial"));
+        Path export = scratch.resolve("ledger.csv");
+
+        withLog((address, log) -> {
+            assertThat(log.state().accounts().moderation().lockdown().isActive()).isFalse();
+            runAsOperator(address, "coordinator", "backup", backup.toString());
+            runAsOperator(address, "ledger", "export", export.toString());
+        });
+
+        assertThat(List.of(mode(backup), mode(export))).containsOnly("rw-------");
+    }
+
+    /** Returns the command's warnings. */
+    private String restore(String backup) {
+        InProcessCli.Run run =
+                InProcessCli.run(
+                        Map.of("HOME", scratch.toString(), "SAHKAR_DATA", data().toString()),
+                        "coordinator",
+                        "restore",
+                        Path.of("src/test/resources/released", backup).toAbsolutePath().toString(),
+                        "--id",
+                        "alpha");
+        Pool.succeeded(run);
+        return run.err();
+    }
+
+    private static String mode(Path path) throws IOException {
+        return PosixFilePermissions.toString(Files.getPosixFilePermissions(path));
+    }
+
+    /** The second pool has open sign-up. The workers are not guests'. */
+    @ParameterizedTest
+    @CsvSource({"0f394533/backup, false", "3/backup, true"})
+    void anUpgradedPoolGetsSafeDefaultsAndKeepsItsGuests(String backup, boolean hasGuests)
+            throws IOException {
         PoolState stored =
                 PoolBackup.read(Files.readAllBytes(Path.of("src/test/resources/released", backup)));
         PoolState state = stored;
@@ -597,8 +663,12 @@ class ReleasedDataIT {
         assertThat(state.workers().keySet())
                 .isNotEmpty()
                 .allMatch(id -> standings.allows(List.of(), id));
-        assertThat(state.accounts().access()).isEqualTo(stored.accounts().access());
-        assertThat(state.accounts().access().guests()).isEqualTo(GuestPolicy.NONE);
+        assertThat(state.accounts().access())
+                .isEqualTo(
+                        stored.accounts()
+                                .access()
+                                .withGuests(GuestPolicy.NONE.withNeedConsent(hasGuests)));
+        assertThat(state.policy().defaultMaxTokens()).isZero();
         assertThat(state.accounts().accounts().keySet())
                 .isEqualTo(stored.accounts().accounts().keySet());
         assertThat(state.ledger()).isEqualTo(stored.ledger());
@@ -704,7 +774,8 @@ class ReleasedDataIT {
         "aceacb33, 99, 20, 8ed2fecebd2942a0de4948b0753db617c993e2277c41bc4e6cc4f1897400e344",
         "1cac1d01, 111, 13, 456f4b04f9ba49a221450b068e01423bc5682d076b94870b57a1371c1af63f9a",
         "05dcc733, 122, 12, c299f5c577df176a46a36218104c1d378af5615ad21e6d458164c227d4b00382",
-        "0f394533, 133, 13, ed640feb09c6703fcb7e426aa6ddb9924a1e076051b1712f3263cac4496dfb94"
+        "0f394533, 133, 13, ed640feb09c6703fcb7e426aa6ddb9924a1e076051b1712f3263cac4496dfb94",
+        "b8bff474, 133, 13, e9d99d62c9d747cfaafb75f565bf3eba982bca1692e5942be984e0265526b140"
     })
     void aReleasesDataFolderAndBackupKeepTheirState(
             String release, String requestsPerMinute, int size, String root) throws IOException {
@@ -714,8 +785,11 @@ class ReleasedDataIT {
 
         withLog((address, log) -> {
             await().until(() -> log.state().cluster().level() == FeatureLevel.SUPPORTED);
+            String credits = release.equals("b8bff474") ? "0.001776" : "0.001956";
             assertRows(
-                    runAsOperator(address, "ledger"), List.of("asha 0.001956", "chitra -0.001956"));
+                    runAsOperator(address, "ledger"),
+                    List.of("asha " + credits, "chitra -" + credits));
+            assertThat(log.state().policy().defaultMaxTokens()).isZero();
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
             for (PoolState state : List.of(backup, log.state())) {
                 assertThat(state.settings().all())

@@ -42,6 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @SystemStage
 class RollingUpgradeIT {
+    private static final String OUTPUT_LIMIT = "pool.default_answer_tokens=";
     private static final int STAGES = 2;
     private static final Pattern KEY = Pattern.compile("sk-sahkar-\\w+");
 
@@ -154,7 +155,8 @@ class RollingUpgradeIT {
             String model = publish(client);
             String key = find(KEY, run("keys", "create", "--account", "asha"));
             run("policy", "set", "tiers.member.requests_per_minute=7777");
-            List<String> policy = run("policy").lines().toList();
+            List<String> policy =
+                    run("policy").lines().filter(line -> !line.startsWith(OUTPUT_LIMIT)).toList();
             try (AvailabilityMonitor timeline =
                     new AvailabilityMonitor(client, Questions.steady(model))) {
                 var _ = timeline.awaitNextCompletion();
@@ -175,6 +177,7 @@ class RollingUpgradeIT {
         }
         await("the current feature level")
                 .until(() -> machines.getFirst().group().getLevel() == FeatureLevel.SUPPORTED);
+        await().untilAsserted(() -> assertThat(run("policy").lines()).contains(OUTPUT_LIMIT + "0"));
     }
 
     private void startPool(Distribution released) throws IOException {

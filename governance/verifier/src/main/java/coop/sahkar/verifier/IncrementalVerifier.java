@@ -34,7 +34,7 @@ import tools.jackson.databind.json.JsonMapper;
  */
 public final class IncrementalVerifier implements AutoCloseable {
     /** Raise the version whenever a check, or a field of the replayed state, changes. */
-    private static final String FORMAT = "sahkar-verifier-1";
+    private static final String FORMAT = "sahkar-verifier-2";
 
     /** Bounds the work that a crash loses. */
     private static final Duration SAVE_INTERVAL = Duration.ofSeconds(30);

@@ -9,6 +9,7 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.IntFunction;
 
 /** Replays the policy, and compares it with proposals and with the live policy. */
 final class PolicyReplay {
@@ -21,6 +22,12 @@ final class PolicyReplay {
      */
     private static final Map<String, String> INITIAL = initialSettings();
 
+    private static final int SAFE_DEFAULTS_LEVEL = 25;
+
+    /** The values that a pool may get without a vote when it reaches that feature level. */
+    private static final Map<String, String> SAFE_DEFAULTS =
+            Map.of("guests.need_consent", "on", "pool.default_answer_tokens", "0");
+
     /** A removed setting is empty. */
     private SortedMap<String, String> settings = new TreeMap<>();
 
@@ -31,6 +38,19 @@ final class PolicyReplay {
                 new PolicySettings(Policy.INITIAL, AccessPolicy.DEFAULT, VotingRules.DEFAULT).all();
         initial.keySet().removeIf(name -> name.startsWith(TIERS));
         return initial;
+    }
+
+    /** Whether an action sets nothing but safe defaults, directly after the upgrade's entry. */
+    static boolean setsSafeDefaults(LogEntry action, IntFunction<LogEntry> earlier) {
+        if (!action.event().equals("policy")
+                || action.has("by")
+                || action.has("proposal")
+                || !SAFE_DEFAULTS.entrySet().containsAll(action.values("changes").entrySet())) {
+            return false;
+        }
+        LogEntry previous = earlier.apply(action.index() - 1);
+        return previous.event().equals("raise_level")
+                && Integer.parseInt(previous.target()) >= SAFE_DEFAULTS_LEVEL;
     }
 
     void start(LogEntry start) {

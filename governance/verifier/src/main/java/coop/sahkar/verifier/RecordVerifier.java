@@ -202,7 +202,11 @@ public final class RecordVerifier {
                             .ifPresent(
                                     adopted -> actions.onAdopted(adopted, entry, members, earlier));
             case "action" -> {
-                actions.apply(entry, findings);
+                if (PolicyReplay.setsSafeDefaults(entry, earlier)) {
+                    actions.policy().change(entry);
+                } else {
+                    actions.apply(entry, findings);
+                }
                 if (hasMemberRights) {
                     actions.expectMembersToInvite(entry);
                 }

@@ -12,14 +12,18 @@ import java.nio.file.attribute.AclEntryPermission;
 import java.nio.file.attribute.AclEntryType;
 import java.nio.file.attribute.AclFileAttributeView;
 import java.nio.file.attribute.FileAttribute;
+import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
 import java.util.List;
 import java.util.Set;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Files that only their owner can read, written atomically and durably. */
 @Internal
 public final class PrivateFiles {
+    private static final Logger LOG = LoggerFactory.getLogger(PrivateFiles.class);
     private static final int MAX_BYTES = 64 * 1024;
     private static final boolean POSIX =
             FileSystems.getDefault().supportedFileAttributeViews().contains("posix");
@@ -34,12 +38,38 @@ public final class PrivateFiles {
         }
     }
 
+    /** Creates an empty owner-only file, replacing any existing one. */
+    public static void create(Path file) throws IOException {
+        Files.deleteIfExists(file);
+        Files.createFile(file, mode("rw-------"));
+        restrictAcl(file);
+    }
+
+    /**
+     * Removes the POSIX permissions of all but the owner from a file or directory, if it exists. A
+     * failure is only logged, because some mounts do not allow the change.
+     */
+    public static void restrict(Path path) {
+        if (!POSIX || !Files.exists(path)) {
+            return;
+        }
+        try {
+            Set<PosixFilePermission> permissions = Files.getPosixFilePermissions(path);
+            if (permissions.retainAll(PosixFilePermissions.fromString("rwx------"))) {
+                Files.setPosixFilePermissions(path, permissions);
+            }
+        } catch (IOException | UnsupportedOperationException e) {
+            LOG.warn(
+                    "other users may be able to read {}: it cannot be made private ({})",
+                    path,
+                    e.toString());
+        }
+    }
+
     /** Writes a file atomically, replacing any existing one. */
     public static void write(Path file, byte[] content) throws IOException {
         Path partial = file.resolveSibling(file.getFileName() + ".partial");
-        Files.deleteIfExists(partial);
-        Files.createFile(partial, mode("rw-------"));
-        restrictAcl(partial);
+        create(partial);
         try {
             DurableFiles.rename(Files.write(partial, content), file);
         } catch (IOException e) {

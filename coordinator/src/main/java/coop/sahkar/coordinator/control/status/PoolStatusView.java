@@ -208,6 +208,7 @@ public final class PoolStatusView {
                         .addAllAliases(state.accounts().access().models().aliases().keySet())
                         .setSoftware(softwareVersion);
         status.setRecord(recordStatus(state)).setRelay(relayUsage(relay.budget()));
+        status.setLockdown(state.accounts().moderation().lockdown().reason());
         status.addAllCoordinators(CoordinatorFeatures.statuses(state.cluster()));
         String host = homeWorker;
         if (host != null) {

@@ -102,8 +102,7 @@ final class ActionRecorder {
             case AddTicketKey add -> coordinatorKey(add.key());
             case AnnounceCoordinator announce -> announcement(announce.coordinator().id());
             case ForgetCoordinator forget -> append(action(Action.REMOVE_COORDINATOR, forget.id()));
-            case Command.RaiseLevel raise ->
-                    appendIf(recordsAll(), Action.RAISE_LEVEL, Integer.toString(raise.level()));
+            case Command.RaiseLevel raise -> levelRaised(raise);
             // Recovering an API key may displace an operator key that another account issued.
             case Command.SubmitStatement _ -> recordsAll() ? operators(after) : after;
             case Command.NameDevice _ -> after; // A device's name is private to its owner.
@@ -131,6 +130,16 @@ final class ActionRecorder {
     /** Older coordinators write fewer entries, and all coordinators must write the same. */
     private boolean recordsAll() {
         return after.cluster().hasMemberRights();
+    }
+
+    /**
+     * Verifiers accept {@link SafeDefaults} without a vote only directly after the level's entry.
+     */
+    private PoolState levelRaised(Command.RaiseLevel raise) {
+        PoolState raised =
+                appendIf(recordsAll(), Action.RAISE_LEVEL, Integer.toString(raise.level()));
+        Actor upgrade = new Actor("", SafeDefaults.REASON, "", actor.atMillis());
+        return new ActionRecorder(before, raised, upgrade).policy(raise);
     }
 
     private PoolState withdrawal(ScheduleWithdrawal notice) {

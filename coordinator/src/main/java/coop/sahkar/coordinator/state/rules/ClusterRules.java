@@ -4,7 +4,9 @@ import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.proto.Limits;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -74,10 +76,11 @@ final class ClusterRules {
                     Reason.INVALID,
                     "not every coordinator knows feature level %s".formatted(level));
         }
-        return RuleResult.accept(
-                        StateChange.withCluster(
-                                state,
-                                new Cluster(cluster.coordinators(), level, cluster.restore())))
+        PoolState raised =
+                StateChange.withCluster(
+                        state, new Cluster(cluster.coordinators(), level, cluster.restore()));
+        List<Setting> changes = SafeDefaults.changes(state, level);
+        return (changes.isEmpty() ? RuleResult.accept(raised) : PolicyRules.apply(raised, changes))
                 .then(DashboardRules::onLevelRaised);
     }
 }

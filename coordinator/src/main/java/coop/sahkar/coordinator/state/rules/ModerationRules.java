@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.state.rules;
 
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal.Reason;
+import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Moderation.AddressBlock;
@@ -63,6 +64,22 @@ public final class ModerationRules {
             case Command.SetPublicName set -> ProfileRules.setPublicName(state, set);
             case Command.SetApplication set -> ProfileRules.setApplication(state, set);
         };
+    }
+
+    /**
+     * Starts a lockdown of all guests in a pool that has lost changes, which may have included
+     * suspensions. A pool that admits no guests is returned unchanged.
+     */
+    public static PoolState holdGuests(PoolState state, String reason, long atMillis) {
+        if (!state.admitsGuests(atMillis)) {
+            return state;
+        }
+        Moderation.Lockdown lockdown = new Moderation.Lockdown(0, reason);
+        PoolState held = with(state, state.accounts().moderation().withLockdown(lockdown));
+        return state.governance().hasRecord()
+                ? new ModerationRecorder(state, held, new Actor(Actor.HOST, "", "", atMillis))
+                        .record(new Command.SetLockdown(lockdown))
+                : held;
     }
 
     /** Accepts the unchanged state if a reason can be shown to those affected. */

@@ -1,6 +1,7 @@
 package coop.sahkar.base.files;
 
 import coop.sahkar.proto.files.DurableFiles;
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -39,7 +40,7 @@ public final class AtomicFiles {
 
     /** Like {@link #write}, for content that need not fit into memory. */
     public static <T> T stream(Path file, Content<T> content) throws IOException {
-        Path partial = file.resolveSibling(file.getFileName() + ".partial");
+        Path partial = partial(file);
         try {
             T result;
             try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(partial))) {
@@ -51,5 +52,15 @@ public final class AtomicFiles {
             Files.deleteIfExists(partial);
             throw e;
         }
+    }
+
+    /** Like {@link #stream}, for a file that only its owner may read. */
+    public static <T> T streamPrivately(Path file, Content<T> content) throws IOException {
+        PrivateFiles.create(partial(file));
+        return stream(file, content);
+    }
+
+    private static Path partial(Path file) {
+        return file.resolveSibling(file.getFileName() + ".partial");
     }
 }

@@ -39,6 +39,9 @@ public final class StatusFields {
         fields.put("repairs", repairs(status.getRepairs()));
         fields.put("audits", audits(status.getAudits()));
         fields.put("relay", relay(status.getRelay()));
+        if (!status.getLockdown().isEmpty()) {
+            fields.put("lockdown", status.getLockdown());
+        }
         return fields;
     }
 

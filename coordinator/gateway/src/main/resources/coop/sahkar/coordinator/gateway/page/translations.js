@@ -1772,7 +1772,7 @@ export const TEXTS = {
   ],
   remedy_backup_restored: [
     "",
-    "उस समय के रद्दीकरण दोहराएँ: sahkar keys revoke, sahkar identity revoke, sahkar workers exclude, sahkar invite revoke, sahkar vote propose --recall, sahkar member remove-device; फिर sahkar doctor --acknowledge-restore चलाएँ",
+    "उस समय के बदलाव दोहराएँ: sahkar people suspend, sahkar people delete, sahkar people block, sahkar lockdown on, sahkar people tier, sahkar policy set, sahkar models rm, sahkar keys revoke, sahkar identity revoke, sahkar workers exclude, sahkar invite revoke, sahkar vote propose --recall, sahkar vote propose --expel, sahkar member remove-device; फिर sahkar doctor --acknowledge-restore चलाएँ",
   ],
   finding_copy_unpublished: [
     "",

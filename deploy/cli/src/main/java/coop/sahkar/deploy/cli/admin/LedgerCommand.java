@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.cli.admin;
 
-import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -12,9 +11,11 @@ import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
+import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerRequest;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -129,7 +130,7 @@ public final class LedgerCommand extends Subcommand {
         String text =
                 json ? Json.write(LedgerReport.fields(ledger)) + "\n" : LedgerReport.csv(ledger);
         try {
-            AtomicFiles.writeString(file, text);
+            PrivateFiles.write(file, text.getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

@@ -67,11 +67,19 @@ public final class StatusReport {
                                 status.getGeneration(),
                                 status.getRunning(),
                                 status.getWaiting()));
-        text.append('\n').append(workers(status));
+        text.append(lockdown(status)).append('\n').append(workers(status));
         text.append('\n').append(models(status, needAnyone));
         text.append(prefixCache(status)).append(links(status)).append(repairs(status));
         text.append(relay(status.getRelay())).append(audits(status));
         return text.toString();
+    }
+
+    /** Formats the lines about a lockdown; empty if there is none. */
+    static String lockdown(PoolStatus status) {
+        return status.getLockdown().isEmpty()
+                ? ""
+                : "lockdown: %s\n  Operators end it with 'sahkar lockdown off'.\n"
+                        .formatted(status.getLockdown());
     }
 
     /** Formats the worker table and the audit results. */

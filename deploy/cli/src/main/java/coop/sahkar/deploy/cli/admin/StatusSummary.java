@@ -30,6 +30,7 @@ final class StatusSummary {
 
     static String of(PoolStatus status, Set<String> needAnyone) {
         return header(status)
+                + StatusReport.lockdown(status)
                 + "\n"
                 + workers(status)
                 + "\n"

@@ -186,7 +186,7 @@ public enum FindingType {
     LOCKDOWN_ACTIVE(
             Scope.POOL,
             "A lockdown is active: guests cannot sign up, and callers without a key are refused",
-            "sahkar lockdown off, once the raid has ended"),
+            "sahkar lockdown off, once the raid has ended, or the changes that a restore lost are repeated"),
     SINGLE_DNS_ADDRESS(
             Scope.NETWORK,
             "{name} leads to one server ({address}), although the pool has {count} coordinators: if it fails, browsers, invitation links and installers fail",

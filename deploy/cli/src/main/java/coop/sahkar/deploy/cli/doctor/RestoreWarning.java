@@ -30,11 +30,21 @@ public final class RestoreWarning {
 
     private static final List<Revocation> REVOCATIONS =
             List.of(
+                    new Revocation(
+                            "suspended accounts", "sahkar people suspend NAME --reason TEXT"),
+                    new Revocation("deleted accounts", "sahkar people delete NAME"),
+                    new Revocation(
+                            "blocked addresses", "sahkar people block ADDRESS --reason TEXT"),
+                    new Revocation("a lockdown", "sahkar lockdown on"),
+                    new Revocation("lowered tiers", "sahkar people tier NAME --tier TIER"),
+                    new Revocation("settings", "sahkar policy set NAME=VALUE"),
+                    new Revocation("withdrawn models", "sahkar models rm MODEL"),
                     new Revocation("API keys", "sahkar keys revoke KEY-ID"),
                     new Revocation("certificates and machines", "sahkar identity revoke ROLE/ID"),
                     new Revocation("excluded workers", "sahkar workers exclude WORKER"),
                     new Revocation("invitations", "sahkar invite revoke ID"),
                     new Revocation("recalled operators", "sahkar vote propose --recall NAME"),
+                    new Revocation("expelled members", "sahkar vote propose --expel NAME"),
                     new Revocation("removed devices", "sahkar member remove-device ID"));
 
     private RestoreWarning() {}
@@ -42,8 +52,8 @@ public final class RestoreWarning {
     /** The warning that {@code coordinator restore} prints. */
     public static String text(RestoreStatus restore) {
         return ("Warning: every change %s is lost.%n"
-                        + "Whatever was revoked in that time is valid again. Once the coordinator runs, repeat those revocations:%n"
-                        + "%s%nUsed invitations and join tokens can be used again. Tell the members: only they can remove their devices and vote again.")
+                        + "Whatever was revoked, suspended or deleted in that time is back. Once the coordinator runs, repeat those changes:%n"
+                        + "%s%nUsed invitations and join tokens can be used again. Tell the members: only they can remove their devices and public names, and vote again.")
                 .formatted(
                         lostPeriod(restore),
                         REVOCATIONS.stream()
@@ -58,7 +68,7 @@ public final class RestoreWarning {
                 .collect(
                         Collectors.joining(
                                 ", ",
-                                "repeat the revocations of that time: ",
+                                "repeat the changes of that time: ",
                                 "; then run sahkar doctor --acknowledge-restore"));
     }
 

@@ -32,7 +32,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Back up the coordinators' replicated state to a file.",
             "",
-            "The backup holds models and their manifests, workers, placement, policy and addresses, but no credentials. Any coordinator can provide it, including every change acknowledged so far. The file is written atomically.",
+            "The backup holds models and their manifests, workers, placement, policy and addresses, but no credentials. Any coordinator can provide it, including every change acknowledged so far. The file is written atomically, and only you can read it.",
             ""
         },
         footer = {
@@ -71,7 +71,7 @@ final class BackupCommand extends Subcommand {
                         .backup(BackupRequest.getDefaultInstance());
         boolean replacing = Files.exists(file);
         try {
-            return AtomicFiles.stream(
+            return AtomicFiles.streamPrivately(
                     file.toAbsolutePath(),
                     out -> {
                         InputStream in = new CopyingInput(parts, out);

@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Restore a backup into a new coordinator's data folder.",
             "",
-            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and certificate options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards. Changes made after the backup are lost, so later revocations must be repeated.",
+            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and certificate options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards. Changes made after the backup are lost, so later revocations, suspensions and deletions must be repeated. A pool with guests or open sign-up starts in a lockdown.",
             ""
         },
         footer = {"", "Examples:", "  sahkar coordinator restore pool.backup --data /srv/new"})
@@ -72,6 +72,10 @@ final class RestoreCommand extends Subcommand {
                                 .formatted(folder));
         out().flush();
         note(RestoreWarning.text(PoolStatusView.toWire(restored.restore())));
+        if (restored.lockedDown()) {
+            note(
+                    "The pool starts in a lockdown: guests, their machines, guests' sign-up and callers without a key are refused.\nOnce you have repeated what was lost, end it with: sahkar lockdown off");
+        }
         if (!StoredCopy.list(data.path(StoredCopy.PARENT)).isEmpty()) {
             note(
                     "The copies of models that were published after the backup are kept. Once the coordinator runs, 'sahkar models' lists them for publishing again.");
