@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.base.Spelling;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.support.Remembered.Store;
@@ -125,7 +126,7 @@ public final class SavedOptions {
                             .formatted(
                                     command.qualifiedName(),
                                     name,
-                                    UsageErrors.nearest(name.substring(2), known)
+                                    Spelling.nearest(name.substring(2), known)
                                             .map("; did you mean '%s'?"::formatted)
                                             .orElse(".")));
         }
