@@ -51,10 +51,26 @@ final class ApplicationJackson {
     private final boolean isVersion2;
 
     private ApplicationJackson(Class<?> mapperClass) {
-        mapper = create(mapperClass);
         isVersion2 = mapperClass.getName().startsWith(JACKSON_2);
+        UnaryOperator<Object> visibility = ApplicationJackson::withNonPrivateFields;
         if (isVersion2) {
+            mapper = create(mapperClass);
             call(mapper, "findAndRegisterModules"); // for java.time and Optional
+            call(mapper, "setVisibility", visibility.apply(get(mapper, "getVisibilityChecker")));
+        } else {
+            Object builder = get(create(databindClass(mapperClass, "json.JsonMapper")), "rebuild");
+            mapper = get(get(builder, "changeDefaultVisibility", visibility), "build");
+        }
+    }
+
+    /** Lets a visibility checker see the same fields as the library's schemas. */
+    private static Object withNonPrivateFields(Object checker) {
+        String name = JACKSON_2 + "annotation.JsonAutoDetect$Visibility"; // in Jackson 3 too
+        try {
+            Class<?> levels = Class.forName(name, false, checker.getClass().getClassLoader());
+            return get(checker, "withFieldVisibility", constant(levels, "NON_PRIVATE"));
+        } catch (ClassNotFoundException e) {
+            throw new IllegalArgumentException("add the dependency jackson-annotations", e);
         }
     }
 

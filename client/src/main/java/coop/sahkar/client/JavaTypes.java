@@ -1,5 +1,6 @@
 package coop.sahkar.client;
 
+import com.fasterxml.jackson.annotation.JsonAutoDetect.Visibility;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import java.util.Objects;
@@ -18,13 +19,14 @@ import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Derives JSON schemas from an application's types, and parses a model's JSON into them. Both use
- * one mapper, so that a schema allows only what the parser accepts.
+ * one configuration, so that a schema allows only what the parser accepts.
  */
 final class JavaTypes {
     private static final JsonMapper MAPPER =
             JsonMapper.builder()
                     .annotationIntrospector(new ApplicationAnnotations())
-                    .addModule(new SimpleModule().setDeserializerModifier(new RequiredComponents()))
+                    .changeDefaultVisibility(all -> all.withFieldVisibility(Visibility.NON_PRIVATE))
+                    .addModule(new SimpleModule().setDeserializerModifier(new UnsettableFields()))
                     .addModule(
                             new SimpleModule()
                                     .setDeserializerModifier(
@@ -35,6 +37,12 @@ final class JavaTypes {
                             EnumFeature.READ_ENUMS_USING_TO_STRING,
                             EnumFeature.WRITE_ENUMS_USING_TO_STRING)
                     .disable(DateTimeFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
+                    .build();
+
+    /** Wraps the mapper's deserializers, which a schema must be able to inspect. */
+    private static final JsonMapper PARSER =
+            MAPPER.rebuild()
+                    .addModule(new SimpleModule().setDeserializerModifier(new RequiredComponents()))
                     .build();
 
     private static final ClassValue<String> SCHEMAS =
@@ -63,7 +71,7 @@ final class JavaTypes {
      */
     static <T> T parse(String json, Class<T> type, String advice) {
         try {
-            ObjectReader reader = MAPPER.readerFor(type);
+            ObjectReader reader = PARSER.readerFor(type);
             if (TypeSchema.isWrapped(MAPPER, type, MAPPER.readValue(json, ObjectNode.class))) {
                 reader = reader.withRootName(TypeSchema.WRAPPER);
             }

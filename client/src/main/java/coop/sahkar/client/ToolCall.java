@@ -25,6 +25,6 @@ public record ToolCall(String id, String name, String arguments, String signatur
         return JavaTypes.parse(
                 arguments.isBlank() ? "{}" : arguments,
                 type,
-                "check that the call is for this tool");
+                "check that the call is for this tool, and was not cut off by maxTokens");
     }
 }

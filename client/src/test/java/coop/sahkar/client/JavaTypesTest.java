@@ -6,14 +6,17 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.fasterxml.jackson.annotation.JsonAlias;
 import com.fasterxml.jackson.annotation.JsonBackReference;
 import com.fasterxml.jackson.annotation.JsonClassDescription;
+import com.fasterxml.jackson.annotation.JsonCreator;
 import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonIdentityInfo;
 import com.fasterxml.jackson.annotation.JsonIgnore;
+import com.fasterxml.jackson.annotation.JsonIgnoreProperties;
 import com.fasterxml.jackson.annotation.JsonManagedReference;
 import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.annotation.JsonPropertyDescription;
 import com.fasterxml.jackson.annotation.JsonPropertyOrder;
 import com.fasterxml.jackson.annotation.JsonSetter;
+import com.fasterxml.jackson.annotation.JsonUnwrapped;
 import com.fasterxml.jackson.annotation.Nulls;
 import com.fasterxml.jackson.annotation.ObjectIdGenerators;
 import java.io.InputStream;
@@ -26,6 +29,7 @@ import java.time.LocalDate;
 import java.time.LocalDateTime;
 import java.time.OffsetDateTime;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -151,7 +155,111 @@ class JavaTypesTest {
     @Test
     void aClassHasItsVisiblePropertiesInFieldOrder() {
         assertThat(JavaTypes.schema(Note.class)).contains("\"required\":[\"why\",\"verdict\"]");
-        assertThat(parse("{\"verdict\": \"yes\"}", Note.class).getVerdict()).isEqualTo("yes");
+        assertThat(parse("{\"why\": \"\", \"verdict\": \"yes\"}", Note.class).getVerdict())
+                .isEqualTo("yes");
+    }
+
+    static class Counted<T> {
+        protected int count;
+        List<T> items = List.of();
+    }
+
+    static final class Stock extends Counted<Age> {
+        @JsonAlias("open")
+        boolean available;
+
+        @Nullable String note;
+        transient int cached;
+        @JsonIgnore int internal;
+    }
+
+    @Test
+    void fieldsThatAreNotPrivateAreFilled() {
+        assertThat(schema(Stock.class).path("properties").propertyNames())
+                .containsExactly("count", "items", "available", "note");
+        Stock stock =
+                parse("{\"count\": 12, \"items\": [{\"years\": 3}], \"open\": true}", Stock.class);
+        assertThat(List.of(stock.count, stock.items, stock.available))
+                .containsExactly(12, List.of(new Age(3)), true);
+    }
+
+    /** Its fields have other names than its properties, or are not data. */
+    @JsonIgnoreProperties("revision")
+    @SuppressWarnings("unused")
+    static final class Renamed {
+        private final int doubled;
+        private final int halved;
+        private int level;
+        private int revision;
+
+        @JsonProperty(access = JsonProperty.Access.READ_ONLY)
+        private int serial;
+
+        @JsonIgnore private int internal;
+
+        @JsonCreator
+        Renamed(@JsonProperty("number") int number) {
+            doubled = 2 * number;
+            halved = number / 2;
+        }
+
+        void setHeight(int value) {
+            level = value;
+        }
+    }
+
+    static final class Tally {
+        public int count;
+        public int other;
+    }
+
+    static final class Report {
+        @JsonIgnoreProperties("other")
+        public Tally partial = new Tally();
+
+        @JsonUnwrapped(prefix = "all_")
+        public Tally all = new Tally();
+    }
+
+    @Test
+    void aPropertyOutsideTheSchemaMayBeAbsent() {
+        assertThat(parse("{\"number\": 4, \"height\": 12}", Renamed.class).level).isEqualTo(12);
+        String json = "{\"partial\": {\"count\": 1}, \"all_count\": 2, \"all_other\": 3}";
+        Report report = parse(json, Report.class);
+        assertThat(List.of(report.partial.count, report.all.other)).containsExactly(1, 3);
+    }
+
+    static Stream<Arguments> incompleteReplies() {
+        return Stream.of(
+                Arguments.of(Age.class, "{}", "Age.years"),
+                Arguments.of(Tally.class, "{\"other\": 1}", "Tally.count"),
+                Arguments.of(Tally.class, "{\"other\": 1, \"count\": null}", "Tally.count"),
+                Arguments.of(Note.class, "{\"why\": \"\"}", "Note.verdict"),
+                Arguments.of(Renamed.class, "{\"number\": 4}", "Renamed.height"),
+                Arguments.of(Report.class, "{\"partial\": {}}", "Report.partial.count"),
+                Arguments.of(Report.class, "{\"partial\": {\"count\": 1}}", "all_count"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("incompleteReplies")
+    void aMissingPropertyIsAnError(Class<?> type, String json, String path) {
+        assertThatThrownBy(() -> parse(json, type))
+                .isInstanceOf(InferenceException.class)
+                .hasMessageContaining(path);
+    }
+
+    static final class StockToAge extends StdConverter<Stock, Age> {
+        @Override
+        public Age convert(Stock stock) {
+            return new Age(stock.count);
+        }
+    }
+
+    @Test
+    void theApplicationsJacksonFillsTheSameFields() {
+        record Converted(@JsonDeserialize(converter = StockToAge.class) Age age) {}
+        String json = "{\"age\": {\"count\": 12, \"items\": [], \"available\": true}}";
+        assertThat(parse(json, Converted.class).age().years()).isEqualTo(12);
     }
 
     @Test
@@ -451,6 +559,41 @@ class JavaTypesTest {
 
     enum Never {}
 
+    static class Hidden {
+        private int count;
+
+        int count() {
+            return count;
+        }
+    }
+
+    static final class Heir extends Hidden {
+        public String name = "";
+    }
+
+    static final class Fixed {
+        public final List<String> names = new ArrayList<>();
+    }
+
+    static final class Misnamed {
+        private boolean isOpen;
+
+        public boolean isOpen() {
+            return isOpen;
+        }
+    }
+
+    @SuppressWarnings("ClassCanBeStatic")
+    final class Enclosed {
+        public int count;
+    }
+
+    @Test
+    void aCallIsNotParsedIntoAFieldThatCannotBeSet() {
+        assertThatThrownBy(() -> new ToolCall("1", "t", "{\"count\": 12}").arguments(Hidden.class))
+                .hasMessageContaining("Hidden.count");
+    }
+
     static Stream<Arguments> unsupportedTypes() {
         record Inner(List<Open> open) {}
         record Outer(Inner inner) {}
@@ -464,7 +607,14 @@ class JavaTypesTest {
         record Queued(ArrayDeque<@Nullable String> names) {}
         @JsonIdentityInfo(generator = ObjectIdGenerators.IntSequenceGenerator.class)
         record Linked(String name) {}
+        record Shelf(List<Hidden> boxes) {}
         return Stream.of(
+                Arguments.of(Hidden.class, "Hidden.count", "cannot be set"),
+                Arguments.of(Heir.class, "Hidden.count", "cannot be set"),
+                Arguments.of(Shelf.class, "Shelf.boxes", "Hidden.count cannot be set"),
+                Arguments.of(Fixed.class, "Fixed.names", "cannot be set"),
+                Arguments.of(Misnamed.class, "Misnamed.isOpen", "cannot be set"),
+                Arguments.of(Enclosed.class, "Enclosed", "static class"),
                 Arguments.of(Outer.class, "Outer.inner.open", "Open is abstract"),
                 Arguments.of(Upload.class, "Upload.body", "java.io.InputStream"),
                 Arguments.of(Job.class, "Job.thread", "java.lang.Thread"),

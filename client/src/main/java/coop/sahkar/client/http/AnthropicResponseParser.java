@@ -77,7 +77,7 @@ final class AnthropicResponseParser implements Dialect.Reading {
                         reason.get(),
                         Optional.of(new Completion.Usage(promptTokens, completionTokens)),
                         Optional.empty(),
-                        toolCalls.build(service, null, signedReasoning.blocks())));
+                        toolCalls.build(service, null, signedReasoning.blocks(), reason.get())));
     }
 
     @Override

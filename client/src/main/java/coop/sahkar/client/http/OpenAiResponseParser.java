@@ -124,7 +124,8 @@ final class OpenAiResponseParser implements Dialect.Reading {
                 calls.build(
                         service,
                         hasReasoning ? reasoning.toString() : null,
-                        signedReasoning.blocks());
+                        signedReasoning.blocks(),
+                        reason.get());
         FinishReason effectiveReason = reason.get();
         if (refused) {
             effectiveReason = FinishReason.FILTERED;

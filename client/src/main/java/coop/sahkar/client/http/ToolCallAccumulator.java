@@ -1,5 +1,6 @@
 package coop.sahkar.client.http;
 
+import coop.sahkar.client.Completion.FinishReason;
 import coop.sahkar.client.ToolCall;
 import coop.sahkar.client.json.Json;
 import java.util.ArrayList;
@@ -96,8 +97,12 @@ final class ToolCallAccumulator {
     /** Appends to the arguments of the last call. */
     void append(String arguments) throws NotAnAnswer {
         if (!calls.isEmpty()) {
-            append(calls.get(calls.size() - 1), arguments);
+            append(last(), arguments);
         }
+    }
+
+    private PartialCall last() {
+        return calls.get(calls.size() - 1);
     }
 
     private static void append(PartialCall call, String arguments) throws NotAnAnswer {
@@ -113,8 +118,17 @@ final class ToolCallAccumulator {
      * @param service the name of the provider that generated them
      * @param reasoning the preceding reasoning, if the provider may need it back; otherwise null
      * @param signedReasoning the preceding signed reasoning blocks
+     * @param finish why the response ended
      */
-    List<ToolCall> build(String service, @Nullable String reasoning, List<Json> signedReasoning) {
+    List<ToolCall> build(
+            String service,
+            @Nullable String reasoning,
+            List<Json> signedReasoning,
+            FinishReason finish) {
+        // A last call that was cut off before its arguments must not pass for one without any.
+        if (finish == FinishReason.LENGTH && !calls.isEmpty() && last().arguments.isEmpty()) {
+            last().arguments.append('{');
+        }
         List<ToolCall> built = new ArrayList<>();
         calls.sort(Comparator.comparingInt(call -> call.index));
         for (PartialCall call : calls) {

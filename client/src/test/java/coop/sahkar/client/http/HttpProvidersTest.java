@@ -28,6 +28,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;
 import java.util.concurrent.TimeUnit;
@@ -233,6 +234,20 @@ class HttpProvidersTest {
             assertThat(completion.finishReason()).isEqualTo(FinishReason.TOOL_CALLS);
             assertThat(completion.toolCalls()).containsExactly(new ToolCall("a", "f", "{\"x\":1}"));
             assertThat(completion.usage().estimated()).isTrue();
+        }
+    }
+
+    @Test
+    void aToolCallThatIsCutOffBeforeItsArgumentsCannotBeParsed() throws IOException {
+        record Filter(Optional<String> name) {}
+        String call = "{\"tool_calls\":[{\"index\":0,\"id\":\"a\",\"function\":{\"name\":\"f\"}}]}";
+        String end = "data: {\"choices\":[{\"delta\":{},\"finish_reason\":\"length\"}]}\n\n";
+        try (FakeService service = new FakeService(x -> x.stream().send(delta(call)).send(end));
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
+            ToolCall truncated = client.complete(REQUEST).toolCalls().get(0);
+            assertThatThrownBy(() -> truncated.arguments(Filter.class))
+                    .hasMessageContaining("cut off");
         }
     }
 
