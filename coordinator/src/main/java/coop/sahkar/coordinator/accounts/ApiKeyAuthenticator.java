@@ -12,10 +12,15 @@ import coop.sahkar.governance.Role;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.tls.HalfOpen;
 import java.net.InetAddress;
+import java.nio.charset.StandardCharsets;
+import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.LongSupplier;
-import java.util.stream.Stream;
+import java.util.regex.MatchResult;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,12 +28,13 @@ import org.jspecify.annotations.Nullable;
  * revoked elsewhere is rejected once the revocation has replicated here or, if this coordinator is
  * partitioned, after {@link #MAX_STALENESS_MILLIS}.
  *
- * <p>SDKs require some key, so users without one send "none" or "sk-no-key-required". Text without
- * the Sahkar key prefix therefore counts as no key, and the caller as anonymous; text with the
- * prefix must be a valid key.
+ * <p>SDKs require some key, so users without one send "none" or "sk-no-key-required". Such a
+ * placeholder counts as no key, and the caller as anonymous. Guests' machines may serve an
+ * anonymous caller, so text that {@linkplain ApiKeyFormat#find resembles a key} must be a valid
+ * one.
  */
 public final class ApiKeyAuthenticator {
-    private static final String BEARER_PREFIX = "bearer ";
+    private static final Pattern BASIC = Pattern.compile("(?i)\\bbasic +([a-z0-9+/]+)");
 
     /**
      * After this long without contact to a quorum, only the host key is accepted for new requests:
@@ -45,6 +51,11 @@ public final class ApiKeyAuthenticator {
     /** The result for a key that the local state does not have. */
     public static final Result KEY_UNKNOWN =
             refused("No such API key is known here; check it, or ask for a new one.");
+
+    private static final Result KEY_INCOMPLETE =
+            refused(
+                    "This is not a whole API key. A key is %s followed by 48 hex digits; copy it again."
+                            .formatted(ApiKeyFormat.PREFIX));
 
     private static final int RETRY_AFTER_MILLIS = 5_000;
 
@@ -76,15 +87,15 @@ public final class ApiKeyAuthenticator {
     /**
      * Identifies the caller of a request.
      *
-     * @param authorization the {@code Authorization} header, if any
-     * @param apiKey the {@code x-api-key} header, if any
+     * @param authorization the values of the {@code Authorization} headers, if any
+     * @param apiKey the request's other credentials, such as {@code x-api-key}, if any
      * @param address the client's address
      */
     public Result authenticate(
             @Nullable String authorization, @Nullable String apiKey, InetAddress address) {
         String key = presentedKey(authorization, apiKey);
         if (!key.isEmpty()) {
-            return authenticateKey(key, address);
+            return key.equals(ApiKeyFormat.PREFIX) ? KEY_INCOMPLETE : authenticateKey(key, address);
         }
         if (log.ageMillis() > MAX_STALENESS_MILLIS) {
             return staleStateRefusal();
@@ -108,11 +119,12 @@ public final class ApiKeyAuthenticator {
         }
     }
 
-    /** Returns the API key in a request's headers; empty if there is none. */
+    /** Returns the API key in a request's credentials; empty if there is none. */
     public static String presentedKey(@Nullable String authorization, @Nullable String apiKey) {
-        return Stream.of(bearerToken(authorization), apiKey == null ? "" : apiKey.strip())
-                .filter(ApiKeyFormat::hasKeyPrefix)
-                .findFirst()
+        String header = Objects.toString(authorization, "");
+        String decoded =
+                BASIC.matcher(header).replaceAll(basic -> Matcher.quoteReplacement(decode(basic)));
+        return ApiKeyFormat.find(String.join(" ", header, decoded, Objects.toString(apiKey, "")))
                 .orElse("");
     }
 
@@ -176,13 +188,13 @@ public final class ApiKeyAuthenticator {
         return new Result.Refused(Problem.of(Problem.Kind.UNAUTHORIZED, message));
     }
 
-    private static String bearerToken(@Nullable String authorization) {
-        if (authorization == null
-                || !authorization.regionMatches(
-                        true, 0, BEARER_PREFIX, 0, BEARER_PREFIX.length())) {
+    /** Returns the user and password of Basic authentication; empty if they are not Base64. */
+    private static String decode(MatchResult basic) {
+        try {
+            return new String(Base64.getDecoder().decode(basic.group(1)), StandardCharsets.UTF_8);
+        } catch (IllegalArgumentException _) {
             return "";
         }
-        return authorization.substring(BEARER_PREFIX.length()).strip();
     }
 
     /** Returns the address, or the /64 prefix of an IPv6 address. */

@@ -53,9 +53,15 @@ class ApiKeyAuthenticatorTest {
                 "Bearer",
                 "Bearer ",
                 "Basic dXNlcjpwYXNz",
+                "Basic A",
+                "Bearer \"none\"",
+                "Bearer sahkar",
+                "Bearer sk-xxx",
+                "Bearer sk-111111111111111111111111111111111111111111111111",
+                "Bearer sk-1234567890abcdef1234567890abcdef1234567890abcdef",
                 "sk-proj-0123456789"
             })
-    void keyWithoutOurPrefixIsAnonymous(@Nullable String header) {
+    void aPlaceholderIsAnonymous(@Nullable String header) {
         Caller caller = authenticate(header, null);
         assertThat(caller.authenticated()).isFalse();
         assertThat(caller.account()).isEqualTo("192.0.2.7");
@@ -70,14 +76,47 @@ class ApiKeyAuthenticatorTest {
                 "sk-sahkar-",
                 "sk-sahkar-0123",
                 "SK-SAHKAR-abc",
+                "\"sk-sahkar-0123\"",
+                "k-sahkar-0123abcd",
+                "sk_sahkar_0123",
+                "sahkar-guest-0123",
+                "$SAHKAR_API_KEY",
+                "f7839679ad00123fbcbf7cc2a9108485ab346f3a999517f9",
                 "sk-sahkar-000000000000000000000000000000000000000000000000",
                 "sk-sahkar-\u0000"
             })
-    void invalidKeyWithOurPrefixIsRejected(String key) {
+    void textThatResemblesAKeyIsRejected(String key) {
         assertThat(authenticator.authenticate("Bearer " + key, null, CLIENT_ADDRESS))
                 .isInstanceOf(ApiKeyAuthenticator.Result.Refused.class);
         assertThat(authenticator.authenticate(null, key, CLIENT_ADDRESS))
                 .isInstanceOf(ApiKeyAuthenticator.Result.Refused.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "\"sk-sahkar-%s\"",
+                "\u201csk-sahkar-%s\u201d",
+                "`sk-sahkar-%s`",
+                "<sk-sahkar-%s>",
+                "\t sk-sahkar-%s\r\n",
+                "\ufeffsk-\u200bsahkar-\u200b%s\u00a0",
+                "sk\u2011sahkar\u2011%s",
+                "BEARER sk-sahkar-%s",
+                "Authorization: Bearer sk-sahkar-%s",
+                "export SAHKAR_API_KEY='sk-sahkar-%s';",
+                "sk-sahkar-sk-sahkar-%s",
+                "Sk-sahkar-%s",
+                "SK-SAHKAR-%S",
+                "ahkar-%s",
+                "%s"
+            })
+    void aPastedKeyIsTheKey(String format) {
+        String key = accounts.createKey(host(), "asha", "", "", "").secret();
+        String pasted = format.formatted(key.substring(ApiKeyFormat.PREFIX.length()));
+        assertThat(authenticate(pasted, null).name()).isEqualTo("asha");
+        assertThat(authenticate("Bearer " + pasted, "none").name()).isEqualTo("asha");
+        assertThat(authenticate("Bearer none", pasted).name()).isEqualTo("asha");
     }
 
     @Test

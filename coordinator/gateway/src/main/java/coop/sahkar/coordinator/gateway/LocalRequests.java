@@ -4,7 +4,6 @@ import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.RequestHeaders;
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.net.ContainerBridges;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
@@ -77,7 +76,7 @@ final class LocalRequests {
         if (home != null
                 && !context.sessionProtocol().isTls()
                 && context.path().startsWith("/api/")
-                && !hasPoolKey(request.headers())
+                && Callers.key(request.headers()).isEmpty()
                 && (isLocal(peer, request.headers(), options.trustedProxies())
                         || isLocalContainer(peer, request.headers(), options.trustedProxies()))) {
             home.ollamaKey()
@@ -89,12 +88,5 @@ final class LocalRequests {
                                                             HttpHeaderNames.AUTHORIZATION,
                                                             "Bearer " + key))));
         }
-    }
-
-    /** True even for a key in a header or scheme that is not accepted, so that it gets an error. */
-    static boolean hasPoolKey(RequestHeaders headers) {
-        return Stream.of("authorization", Callers.API_KEY_HEADER, "api-key")
-                .flatMap(name -> headers.getAll(name).stream())
-                .anyMatch(value -> value.toLowerCase(Locale.ROOT).contains(ApiKeyFormat.PREFIX));
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -28,6 +29,7 @@ import io.grpc.stub.AbstractStub;
 import io.grpc.stub.MetadataUtils;
 import java.net.http.HttpRequest;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -35,6 +37,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** API keys and rate limits as clients see them, over HTTP and gRPC. */
 class KeysTest {
@@ -75,6 +79,43 @@ class KeysTest {
         assertThat(error.get("message").stringValue()).doesNotContain("1234");
         assertThat(refused.header("x-request-id")).isNotEmpty();
         assertThat(refused.header("x-should-retry")).isEqualTo("false");
+    }
+
+    /** A line is a header, or the query if it starts with a question mark. */
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "authorization: Bearer \"KEY\"",
+                "authorization: Bearer Bearer KEY",
+                "authorization: KEY",
+                "authorization: Basic BASE64",
+                "authorization: Bearer none\nauthorization: Bearer KEY",
+                "authorization: Bearer none\nx-api-key: 'KEY'",
+                "x-api-key: none\nx-api-key: KEY",
+                "api-key: KEY",
+                "x-goog-api-key: KEY",
+                "?key=KEY",
+                "authorization: Bearer none\n?api_key=%22KEY%22"
+            })
+    void aKeyIsFoundWhereverAClientPutsIt(String lines) {
+        assertThat(getUsage(lines, "none").status()).isEqualTo(403);
+        assertThat(getUsage(lines, ScriptedPool.HOST_KEY).status()).isEqualTo(200);
+        assertThat(getUsage(lines, ApiKeyFormat.PREFIX + "1234").status()).isEqualTo(401);
+    }
+
+    private Caller.Reply getUsage(String template, String key) {
+        String basic = Base64.getEncoder().encodeToString(("me:" + key).getBytes(UTF_8));
+        String[] parts = template.replace("KEY", key).replace("BASE64", basic).split("\\?", 2);
+        HttpRequest.Builder request =
+                fixture.caller.request("/v1/usage?all=true" + (parts.length > 1 ? "&" + parts[1] : ""));
+        parts[0].lines().map(line -> line.split(": ", 2)).forEach(request::headers);
+        return fixture.caller.send(request.GET().build());
+    }
+
+    @Test
+    void aQuotedKeyIsFoundInGrpcMetadata() {
+        String quoted = "Bearer \"" + ScriptedPool.HOST_KEY + "\"";
+        assertThat(create("bela", "", quoted).getKey().getRole()).isEqualTo("member");
     }
 
     @Test

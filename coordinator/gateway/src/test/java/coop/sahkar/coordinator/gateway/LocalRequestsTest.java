@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.RequestHeaders;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
+import coop.sahkar.coordinator.gateway.http.Callers;
 import java.net.InetAddress;
 import java.util.List;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -78,6 +79,6 @@ class LocalRequestsTest {
     })
     void onlyAPlaceholderIsReplacedByTheOwnersKey(String header, String value, boolean poolKey) {
         RequestHeaders headers = RequestHeaders.of(HttpMethod.GET, "/api/tags", header, value);
-        assertThat(LocalRequests.hasPoolKey(headers)).isEqualTo(poolKey);
+        assertThat(!Callers.key(headers).isEmpty()).isEqualTo(poolKey);
     }
 }

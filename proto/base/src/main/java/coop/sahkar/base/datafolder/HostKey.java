@@ -37,8 +37,7 @@ public final class HostKey {
             if (!Files.isReadable(file) || Files.size(file) > MAX_BYTES) {
                 return Optional.empty();
             }
-            return Optional.of(Files.readString(file, StandardCharsets.US_ASCII).strip())
-                    .filter(ApiKeyFormat::hasKeyPrefix);
+            return ApiKeyFormat.find(Files.readString(file));
         } catch (IOException unreadable) {
             return Optional.empty();
         }

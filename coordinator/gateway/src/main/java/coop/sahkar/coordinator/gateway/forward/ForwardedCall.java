@@ -93,9 +93,8 @@ final class ForwardedCall {
         RequestHeadersBuilder headers = original.headers().toBuilder();
         headers.set(RequestIds.HEADER, RequestIds.of(context));
         CONSUMED_HEADERS.forEach(headers::remove);
-        if (caller.getHostKey()) {
-            headers.removeAndThen(HttpHeaderNames.AUTHORIZATION).remove(Callers.API_KEY_HEADER);
-        }
+        Callers.replaceKey(
+                headers, caller.getHostKey() ? "" : Callers.key(context.request().headers()));
         this.request =
                 ForwardRequest.newBuilder()
                         .setCaller(caller)

@@ -1,7 +1,9 @@
 package coop.sahkar.coordinator.gateway.http;
 
 import com.linecorp.armeria.common.HttpHeaderNames;
+import com.linecorp.armeria.common.QueryParams;
 import com.linecorp.armeria.common.RequestHeaders;
+import com.linecorp.armeria.common.RequestHeadersBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
@@ -12,15 +14,21 @@ import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import io.netty.util.AttributeKey;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Stores a request's caller and visibility in its context, for HTTP and gRPC. */
 public final class Callers {
-    /** The header in which some SDKs send the API key. */
-    public static final String API_KEY_HEADER = "x-api-key";
+    /** The headers and query parameters in which clients send an API key, besides Authorization. */
+    private static final Pattern KEY_FIELD =
+            Pattern.compile(
+                    "(?i)(.*[-_])?api[-_]?key|key|access_token|x-auth-token|authentication");
 
     private static final AttributeKey<Caller> CALLER =
             AttributeKey.valueOf(Callers.class, "CALLER");
@@ -91,12 +99,14 @@ public final class Callers {
         return Optional.ofNullable(context.attr(CALLER));
     }
 
+    /** Returns the API key that a request carries, valid or not; empty if there is none. */
+    public static String key(RequestHeaders headers) {
+        return ApiKeyAuthenticator.presentedKey(authorization(headers), otherCredentials(headers));
+    }
+
     /** Returns the hash of the API key that a request carries. */
     public static String keyHash(ServiceRequestContext context) {
-        RequestHeaders headers = context.request().headers();
-        return ApiKeyFormat.hash(
-                ApiKeyAuthenticator.presentedKey(
-                        headers.get(HttpHeaderNames.AUTHORIZATION), headers.get(API_KEY_HEADER)));
+        return ApiKeyFormat.hash(key(context.request().headers()));
     }
 
     /** Checks a request's API key. */
@@ -104,9 +114,33 @@ public final class Callers {
             ApiKeyAuthenticator authenticator, ServiceRequestContext context) {
         RequestHeaders headers = context.request().headers();
         return authenticator.authenticate(
-                headers.get(HttpHeaderNames.AUTHORIZATION),
-                headers.get(API_KEY_HEADER),
-                ClientAddresses.of(context));
+                authorization(headers), otherCredentials(headers), ClientAddresses.of(context));
+    }
+
+    /** Leaves one key in the headers, in the form that every release reads; none if it is empty. */
+    public static void replaceKey(RequestHeadersBuilder headers, String key) {
+        headers.names().stream()
+                .filter(name -> KEY_FIELD.matcher(name).matches())
+                .toList()
+                .forEach(headers::remove);
+        headers.remove(HttpHeaderNames.AUTHORIZATION);
+        if (!key.isEmpty()) {
+            headers.set(HttpHeaderNames.AUTHORIZATION, "Bearer " + key);
+        }
+    }
+
+    private static String authorization(RequestHeaders headers) {
+        return String.join(" ", headers.getAll(HttpHeaderNames.AUTHORIZATION));
+    }
+
+    private static String otherCredentials(RequestHeaders headers) {
+        int query = headers.path().indexOf('?');
+        QueryParams parameters =
+                QueryParams.fromQueryString(query < 0 ? "" : headers.path().substring(query + 1));
+        return Stream.concat(headers.stream(), parameters.stream())
+                .filter(field -> KEY_FIELD.matcher(field.getKey()).matches())
+                .map(Map.Entry::getValue)
+                .collect(Collectors.joining(" "));
     }
 
     /** Stores a request's caller, if it was accepted. */

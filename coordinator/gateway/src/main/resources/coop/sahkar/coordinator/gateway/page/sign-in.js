@@ -57,8 +57,9 @@ async function redeemRecoveryCode(seed) {
   return recoverApiKey(member, device ?? code);
 }
 
-/** Returns the API key for what the user entered. @param {string} text */
-async function resolveCredential(text) {
+/** Returns the API key for what the user entered. @param {string} entered */
+async function resolveCredential(entered) {
+  const text = /sk-sahkar-[\w-]*/.exec(entered)?.[0] ?? entered; // without quotes or "Bearer"
   // Only API keys are sent: anything else may be a mistyped recovery code.
   if (text === "" || (text.startsWith("sk-") && (await isValidKey(text)))) {
     return text;

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.base.ApiKeyFormat;
 import picocli.CommandLine.Option;
 
 /** The {@code --key} option: the caller's API key. */
@@ -12,8 +13,8 @@ public final class ApiKeyOption {
             })
     private String key = "";
 
-    /** The API key; empty for none. */
+    /** The API key, without any quotes or words around it; empty for none. */
     public String value() {
-        return key.strip();
+        return ApiKeyFormat.find(key).orElse(key.strip());
     }
 }
