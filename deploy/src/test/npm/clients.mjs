@@ -1,4 +1,4 @@
-// Clients from npm, unchanged, against a running pool: node clients.mjs URL MODEL
+// Clients from npm, unchanged, against a running pool: node clients.mjs URL MODEL FAILING_URL
 // Prints one line of JSON for each thing that one of them was asked to get done.
 import assert from 'node:assert/strict';
 import { createOpenAI } from '@ai-sdk/openai';
@@ -8,7 +8,7 @@ import { APICallError, embed, embedMany, generateText, jsonSchema, Output, stepC
 import { Ollama } from 'ollama';
 import OpenAI from 'openai';
 
-const [url, model] = process.argv.slice(2);
+const [url, model, failingUrl] = process.argv.slice(2);
 const CHAT = '/v1/chat/completions';
 const NOTICE_MILLIS = 60_000;
 const messages = [{ role: 'user', content: 'What is a worker?' }];
@@ -442,6 +442,47 @@ const ANTHROPIC = [
     assert.equal(counted.input_tokens, usage.input_tokens + (usage.cache_read_input_tokens ?? 0));
   }],
 ];
+
+/** Cases for the gateway at which each request fails after its response has started. */
+function lateErrors(endpoint, call, stream = () => call({ stream: true }).then(all)) {
+  // An error with an error status was not late.
+  const isLate = (e) => (e.status ?? e.status_code ?? e.statusCode ?? 200) === 200;
+  return [
+    [endpoint, ['late errors'], () => assert.rejects(call({ stream: false }), isLate)],
+    [endpoint, ['late errors, streamed'], () => assert.rejects(stream(),
+      (e) => isLate(e) && e.message.includes('The last worker has left.'))],
+  ];
+}
+
+function lateErrorsOfAiSdk(endpoint, provider) {
+  const request = { model: provider(model), prompt: 'Hi', maxRetries: 0 };
+  return lateErrors(endpoint, () => generateText(request), async () => {
+    const parts = await all(streamText({ ...request, onError() {} }).fullStream);
+    const error = parts.find((part) => part.type === 'error')?.error;
+    if (error) {
+      throw new Error(error.message ?? JSON.stringify(error));
+    }
+  });
+}
+
+const failing = { baseURL: `${failingUrl}/v1`, apiKey: 'any', maxRetries: 0 };
+const failingOpenai = new OpenAI(failing);
+const failingAnthropic = new Anthropic({ ...failing, baseURL: failingUrl });
+const failingOllama = new Ollama({ host: failingUrl });
+OPENAI.push(
+  ...lateErrors(CHAT, (more) => failingOpenai.chat.completions.create({ ...asked, ...more })),
+  ...lateErrors('/v1/completions', (more) => failingOpenai.completions.create({ model, prompt: 'Hi', ...more })),
+  ...lateErrors('/v1/responses', (more) => failingOpenai.responses.create({ model, input: 'Hi', ...more })),
+);
+AI_SDK.push(
+  ...lateErrorsOfAiSdk(CHAT, createOpenAICompatible({ name: 'sahkar', ...failing })),
+  ...lateErrorsOfAiSdk('/v1/responses', createOpenAI(failing)),
+);
+OLLAMA.push(
+  ...lateErrors('/api/chat', (more) => failingOllama.chat({ model, messages, ...more })),
+  ...lateErrors('/api/generate', (more) => failingOllama.generate({ model, prompt: 'Hi', ...more })),
+);
+ANTHROPIC.push(...lateErrors(MESSAGES, (more) => failingAnthropic.messages.create({ ...told, ...more })));
 
 async function run(client, cases) {
   for (const [endpoint, shows, check] of cases) {

@@ -37,7 +37,7 @@ import tools.jackson.databind.ObjectMapper;
 
 /** Test cases for LangChain4j's OpenAI client. */
 final class LangChainCases {
-    private static final String CLIENT = "langchain4j-open-ai 1.19.0";
+    static final String CLIENT = "langchain4j-open-ai 1.19.0";
     private static final String CHAT = "/v1/chat/completions";
     private static final ChatMessage QUESTION = UserMessage.from("What is a worker?");
     private static final ObjectMapper JSON = new ObjectMapper();
@@ -120,7 +120,7 @@ final class LangChainCases {
     }
 
     /** Collects a stream, and cancels it after a maximum number of chunks. */
-    private static final class StreamCollector implements StreamingChatResponseHandler {
+    static final class StreamCollector implements StreamingChatResponseHandler {
         private final StringBuilder text = new StringBuilder();
         private final StringBuilder arguments = new StringBuilder();
         private final CompletableFuture<ChatResponse> done = new CompletableFuture<>();

@@ -21,13 +21,15 @@ final class NpmCases {
      * Runs the clients against a pool, and returns one case per result; a case throws if its client
      * failed.
      */
-    static List<ClientCase> all(Pool pool) throws Exception {
+    static List<ClientCase> all(Pool pool, LateFailureGateway failing) throws Exception {
         if (!PACKAGES.tryInstall(List.of("clients.mjs"), "the clients from npm")) {
             return List.of();
         }
         String model = pool.model().substring(0, pool.model().indexOf('@'));
         List<ClientCase> cases = new ArrayList<>();
-        for (String line : PACKAGES.run("node", "clients.mjs", "http://" + pool.address(), model)) {
+        for (String line :
+                PACKAGES.run(
+                        "node", "clients.mjs", "http://" + pool.address(), model, failing.url())) {
             JsonNode result = JSON.readTree(line);
             List<String> features = new ArrayList<>();
             result.get("shows").forEach(feature -> features.add(feature.stringValue()));

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.stream.Stream;
@@ -28,20 +29,23 @@ class RealClientsIT extends WithPool {
 
     private @Nullable OpenAiJavaCases openAi;
     private @Nullable AnthropicJavaCases anthropic;
+    private @Nullable LateFailureGateway failing;
+    private @Nullable LateFailureCases lateFailures;
 
     @BeforeAll
     void start() {
         openAi = new OpenAiJavaCases(pool());
         anthropic = new AnthropicJavaCases(pool());
+        failing = new LateFailureGateway(pool().coordinators().getFirst());
+        lateFailures = new LateFailureCases(failing, pool().model());
     }
 
     @AfterAll
-    void closeClients() {
-        if (openAi != null) {
-            openAi.close();
-        }
-        if (anthropic != null) {
-            anthropic.close();
+    void closeClients() throws Exception {
+        for (AutoCloseable resource : Arrays.asList(openAi, anthropic, lateFailures, failing)) {
+            if (resource != null) {
+                resource.close();
+            }
         }
     }
 
@@ -50,7 +54,8 @@ class RealClientsIT extends WithPool {
         List<ClientCase> cases = new ArrayList<>(Objects.requireNonNull(openAi).all());
         cases.addAll(Objects.requireNonNull(anthropic).all());
         cases.addAll(new LangChainCases(pool()).all());
-        cases.addAll(NpmCases.all(pool()));
+        cases.addAll(Objects.requireNonNull(lateFailures).all());
+        cases.addAll(NpmCases.all(pool(), Objects.requireNonNull(failing)));
         ClientTable table = new ClientTable(PAGE, cases.stream().map(ClientCase::client).toList());
         List<ClientCase> passed = new ArrayList<>();
         Stream<DynamicTest> tests =

@@ -100,8 +100,10 @@ class StreamErrorIT {
         }
     }
 
-    /** Asserts text events, then one error with all four keys, and nothing after it. */
-    private static void assertError(List<String> events) {
+    /** Asserts text events, then one error with all four keys, unnamed and then named. */
+    private static void assertError(List<String> lines) {
+        List<String> events = lines.subList(0, lines.size() - 2);
+        assertThat(lines).endsWith("event: error", events.getLast());
         assertThat(events).hasSizeGreaterThan(EVENTS_BEFORE_FAULT);
         assertThat(events).allMatch(event -> event.startsWith(DATA + "{"));
         JsonNode error = json(events.getLast()).get("error");

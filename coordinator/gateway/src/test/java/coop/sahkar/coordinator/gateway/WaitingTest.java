@@ -1,8 +1,10 @@
 package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.linecorp.armeria.client.WebClient;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.generation.AdmissionController;
 import coop.sahkar.proto.Problem;
@@ -12,7 +14,9 @@ import io.grpc.Status;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -136,6 +140,44 @@ class WaitingTest {
         pollQueue();
         JsonNode body = Caller.JSON.readTree(String.join("\n", reply.allLines()));
         assertThat(body.at("/choices/0/message/content").stringValue()).isEqualTo("fine");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "h1c, /v1/chat/completions, messages",
+        "h2c, /v1/chat/completions, messages",
+        "h2c, /v1/completions, prompt",
+        "h1c, /v1/responses, input",
+        "h2c, /v1/messages, messages",
+        "h1c, /api/chat, messages",
+        "h1c, /completion, prompt"
+    })
+    void aLateErrorWithoutStreamingAbortsTheResponse(String protocol, String path, String field) {
+        fixture.head("a", ScriptedHead.replying("fine"));
+        fixture.pool.maxWaiting = 2;
+        fixture.pool.refusal = FULL;
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
+        Object input =
+                field.equals("prompt") ? "Hi" : List.of(Map.of("role", "user", "content", "Hi"));
+        Map<String, ?> request = Map.of("model", ScriptedPool.NAME, field, input, "stream", false);
+        List<String> parts = new CopyOnWriteArrayList<>();
+        var response =
+                WebClient.builder(protocol + "://127.0.0.1:" + fixture.gateway.port())
+                        .responseTimeoutMillis(0)
+                        .build()
+                        .post(path, Caller.JSON.writeValueAsString(request))
+                        .peekData(data -> parts.add(data.toStringUtf8()))
+                        .subscribe();
+        await().until(() -> fixture.gateway.waiting() == 1);
+        fixture.jump(fixture.time.stretch(GatewayLimits.BUFFERED_HEADERS_MILLIS));
+        fixture.advanceUntil(0, () -> !parts.isEmpty());
+        fixture.pool.refusal = Problem.of(Problem.Kind.INTERNAL, "The last worker has left.");
+        fixture.advanceUntil(0, response::isDone);
+
+        assertThat(response).isCompletedExceptionally();
+        String body = String.join("", parts);
+        assertThat(body).contains("The last worker has left.");
+        assertThatThrownBy(() -> Caller.JSON.readTree(body)).hasMessageContaining("end-of-input");
     }
 
     @Test

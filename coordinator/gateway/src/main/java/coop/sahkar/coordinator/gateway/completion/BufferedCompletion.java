@@ -6,6 +6,7 @@ import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
+import com.linecorp.armeria.common.stream.ClosedStreamException;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
@@ -28,8 +29,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Clients and proxies close idle connections. So after {@link
  * GatewayLimits#BUFFERED_HEADERS_MILLIS} the response starts with status 200, and whitespace, which
- * JSON parsers skip, precedes the body. A later error is reported in the body only, so a request
- * that is neither queued nor running, and so is about to fail, sends nothing.
+ * JSON parsers skip, precedes the body. A later error cannot change the status, so a request that
+ * is neither queued nor running, and so is about to fail, sends nothing. SDKs would return a
+ * complete body as a result, so a late error is written without its last byte and then aborted.
  */
 final class BufferedCompletion {
     private final CompletableFuture<HttpResponse> result = new CompletableFuture<>();
@@ -186,28 +188,29 @@ final class BufferedCompletion {
         return builder;
     }
 
-    private synchronized void respond(HttpResponse complete) {
-        done = true;
-        HttpResponseWriter body = earlyBody;
-        if (body == null) {
-            result.complete(complete);
-        } else {
-            var _ =
-                    complete.aggregate()
-                            .thenAccept(aggregated -> {
-                                var _ = body.tryWrite(aggregated.content());
-                                body.close();
-                            });
-        }
-    }
-
     private void fail(Problem problem) {
         synchronized (this) {
             if (!done) {
-                respond(format.errorResponse(problem));
+                done = true;
+                HttpResponse error = format.errorResponse(problem);
+                HttpResponseWriter body = earlyBody;
+                if (body == null) {
+                    result.complete(error);
+                } else {
+                    var _ = error.aggregate().thenAccept(whole -> abort(body, whole.content()));
+                }
             }
         }
         cancelAll();
+    }
+
+    /**
+     * The JSON stays unclosed, because some parsers stop reading at its end, and some proxies
+     * complete an aborted response.
+     */
+    private static void abort(HttpResponseWriter body, HttpData error) {
+        var _ = body.tryWrite(HttpData.wrap(error.array(), 0, error.length() - 1));
+        body.close(ClosedStreamException.get());
     }
 
     private synchronized void finish(Finished finished) {
@@ -216,12 +219,16 @@ final class BufferedCompletion {
         if (openChoices > 0 || done) {
             return;
         }
-        ResponseHeadersBuilder builder = successHeaders();
-        headers.addFinal(builder, finished);
-        respond(
-                HttpResponse.of(
-                        builder.build(),
-                        format.responseBody(
-                                choices.stream().map(ChoiceListener::toChoice).toList(), total)));
+        HttpData json =
+                format.responseBody(choices.stream().map(ChoiceListener::toChoice).toList(), total);
+        done = true;
+        if (earlyBody == null) {
+            ResponseHeadersBuilder builder = successHeaders();
+            headers.addFinal(builder, finished);
+            result.complete(HttpResponse.of(builder.build(), json));
+        } else {
+            var _ = earlyBody.tryWrite(json);
+            earlyBody.close();
+        }
     }
 }

@@ -24,6 +24,11 @@ public final class ServerSentEvents {
         return event(json.getBytes(StandardCharsets.UTF_8));
     }
 
+    /** Joins two events for one write. */
+    public static HttpData concat(HttpData first, HttpData second) {
+        return HttpData.ofUtf8(first.toStringUtf8() + second.toStringUtf8());
+    }
+
     /** Frames JSON as a server-sent event with an {@code event} field. */
     public static HttpData namedEvent(String name, String json) {
         return HttpData.ofUtf8("event: " + name + "\ndata: " + json + "\n\n");

@@ -177,9 +177,12 @@ public final class OpenAiFormat implements ApiFormat {
                 : List.of(DONE);
     }
 
+    /** OpenAI's format is an unnamed event, but LangChain4j reports only one named "error". */
     @Override
     public HttpData errorEvent(Problem problem) {
-        return event(OpenAiErrors.json(problem));
+        String json = Json.write(OpenAiErrors.json(problem));
+        return ServerSentEvents.concat(
+                ServerSentEvents.event(json), ServerSentEvents.namedEvent("error", json));
     }
 
     @Override

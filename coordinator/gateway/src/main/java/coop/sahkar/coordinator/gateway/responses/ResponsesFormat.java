@@ -166,6 +166,7 @@ final class ResponsesFormat implements ApiFormat {
         return List.of();
     }
 
+    /** Codex reads {@code response.failed}; OpenAI's SDKs throw only for an event with an error. */
     @Override
     public HttpData errorEvent(Problem problem) {
         ObjectNode failed = envelope.deepCopy();
@@ -173,7 +174,10 @@ final class ResponsesFormat implements ApiFormat {
         ObjectNode error = failed.putObject("error");
         error.put("code", errorCode(problem.kind()));
         error.put("message", problem.message());
-        return event("response.failed", Json.object().set("response", failed));
+        ObjectNode fields = OpenAiErrors.json(problem).setAll(error).putNull("param");
+        return ServerSentEvents.concat(
+                event("response.failed", Json.object().set("response", failed)),
+                event("error", fields));
     }
 
     /** Codex uses the code to decide whether to shorten its chat, wait, give up or retry. */

@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class BufferedCompletionTest {
     @ParameterizedTest
-    @CsvSource({"44, true, 500, 0", "44, false, 200, 0", "60, true, 200, 4", "60, false, 200, 4"})
+    @CsvSource({"44, true, 500, 0", "44, false, 200, 0", "60, false, 200, 4"})
     void aSlowResponseStartsWithWhitespace(int seconds, boolean fails, int status, int newlines) {
         try (ManualTime time = new ManualTime(ManualTime.START, 1)) {
             BufferedCompletion completion =
