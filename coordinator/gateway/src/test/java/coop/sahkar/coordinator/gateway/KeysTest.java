@@ -107,7 +107,8 @@ class KeysTest {
         String basic = Base64.getEncoder().encodeToString(("me:" + key).getBytes(UTF_8));
         String[] parts = template.replace("KEY", key).replace("BASE64", basic).split("\\?", 2);
         HttpRequest.Builder request =
-                fixture.caller.request("/v1/usage?all=true" + (parts.length > 1 ? "&" + parts[1] : ""));
+                fixture.caller.request(
+                        "/v1/usage?all=true" + (parts.length > 1 ? "&" + parts[1] : ""));
         parts[0].lines().map(line -> line.split(": ", 2)).forEach(request::headers);
         return fixture.caller.send(request.GET().build());
     }
