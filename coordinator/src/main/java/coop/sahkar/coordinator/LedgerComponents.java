@@ -40,7 +40,7 @@ record LedgerComponents(
                 new LedgerUsageService(log, usage),
                 new UsageLoop(
                         coordinatorId, log, usage, dashboard::drainActivity, unixMillis, time),
-                new LedgerService(log),
+                new LedgerService(log, unixMillis),
                 dashboard);
     }
 }

@@ -3,6 +3,8 @@ package coop.sahkar.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.accounts.Viewer;
+import coop.sahkar.coordinator.control.LedgerService;
 import coop.sahkar.coordinator.usage.UsageEvent;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
@@ -16,8 +18,14 @@ import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.LedgerRequest;
 import coop.sahkar.testing.TestDefaults;
+import io.grpc.Context;
+import io.grpc.Contexts;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.Server;
+import io.grpc.ServerCall;
+import io.grpc.ServerCallHandler;
+import io.grpc.ServerInterceptor;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
@@ -66,6 +74,19 @@ class LedgerPostingTest {
                     NettyServerBuilder.forAddress(
                             new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
             coordinator.services().forEach(builder::addService);
+            builder.intercept(
+                    new ServerInterceptor() {
+                        @Override
+                        public <Q, A> ServerCall.Listener<Q> interceptCall(
+                                ServerCall<Q, A> call,
+                                Metadata headers,
+                                ServerCallHandler<Q, A> next) {
+                            Context operator =
+                                    Context.current()
+                                            .withValue(LedgerService.VIEWER, Viewer.OPERATOR);
+                            return Contexts.interceptCall(operator, call, headers, next);
+                        }
+                    });
             Server server = builder.build().start();
             ManagedChannel channel =
                     NettyChannelBuilder.forAddress("127.0.0.1", server.getPort())

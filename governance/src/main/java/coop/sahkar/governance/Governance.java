@@ -18,7 +18,8 @@ import java.util.stream.Collectors;
  * @param adoptedSettings for each setting whose value a vote chose, that proposal's id
  * @param approvedModels for each adopted model that is not published yet, its proposal's id, by the
  *     proposal's subject
- * @param posted the ledger totals that the record has reached, and the time of its last posting
+ * @param posted the ledger totals that the record has reached, and the time of its last posting;
+ *     from feature level 25, that of the first usage after it, if that was on a later day
  */
 public record Governance(
         MerkleLog record,

@@ -11,7 +11,7 @@ import java.util.function.UnaryOperator;
  * it for callers who may not see names. Build one with {@link #format}: string concatenation loses
  * the marks.
  *
- * @param text the message as members see it
+ * @param text the message as operators see it
  * @param mentions the marked parts, in order and without overlap
  */
 @Internal
@@ -115,6 +115,15 @@ public record MarkedText(String text, List<Mention> mentions) {
 
     /** Returns a copy that calls each worker by its machine's name instead of its id. */
     public MarkedText named(UnaryOperator<String> names) {
+        return replace(names, UnaryOperator.identity());
+    }
+
+    /** Returns a copy in which each worker's own report is edited. */
+    public MarkedText withReports(UnaryOperator<String> edit) {
+        return replace(UnaryOperator.identity(), edit);
+    }
+
+    private MarkedText replace(UnaryOperator<String> ids, UnaryOperator<String> reports) {
         List<MarkedText> parts = new ArrayList<>();
         int position = 0;
         for (Mention mention : mentions) {
@@ -123,7 +132,7 @@ public record MarkedText(String text, List<Mention> mentions) {
             parts.add(
                     from(
                             mention.workerId(),
-                            marked.equals(mention.workerId()) ? names.apply(marked) : marked,
+                            (marked.equals(mention.workerId()) ? ids : reports).apply(marked),
                             mention.substitute()));
             position = mention.end();
         }

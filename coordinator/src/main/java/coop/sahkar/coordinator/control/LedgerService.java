@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.control;
 
+import coop.sahkar.coordinator.accounts.Viewer;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -7,18 +8,26 @@ import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.LedgerRequest;
+import io.grpc.Context;
 import io.grpc.Status;
 import io.grpc.stub.StreamObserver;
+import java.util.function.LongSupplier;
 
 /**
  * The gRPC service for reading the ledger. A {@code latest} read is linearizable and waits for a
  * quorum; any other is served from local state.
  */
 public final class LedgerService extends LedgerGrpc.LedgerImplBase {
-    private final ReplicatedLog log;
+    /** The caller's rights, which the gateway's interceptor sets. */
+    public static final Context.Key<Viewer> VIEWER =
+            Context.keyWithDefault("sahkar-viewer", Viewer.VISITOR);
 
-    public LedgerService(ReplicatedLog log) {
+    private final ReplicatedLog log;
+    private final LongSupplier unixMillis;
+
+    public LedgerService(ReplicatedLog log, LongSupplier unixMillis) {
         this.log = log;
+        this.unixMillis = unixMillis;
     }
 
     @Override
@@ -37,7 +46,7 @@ public final class LedgerService extends LedgerGrpc.LedgerImplBase {
             out.onError(Status.UNAVAILABLE.withDescription(e.getMessage()).asRuntimeException());
             return;
         }
-        new LedgerPages(state, request).forEach(out::onNext);
+        new LedgerPages(state, request, VIEWER.get(), unixMillis.getAsLong()).forEach(out::onNext);
         out.onCompleted();
     }
 }

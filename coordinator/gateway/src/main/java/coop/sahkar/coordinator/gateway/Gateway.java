@@ -64,6 +64,7 @@ import coop.sahkar.coordinator.gateway.http.InFlightRequests;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
+import coop.sahkar.coordinator.gateway.http.Viewers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.llamaserver.LlamaServerService;
@@ -498,7 +499,8 @@ public final class Gateway implements AutoCloseable {
                         .whenStopped(_ -> forwarder.close())
                         .build());
         builder.service(RecordRoute.PATH, new RecordRoute(pool).service());
-        builder.service(LedgerRoute.PATH, new LedgerRoute(accounts, visibility).service());
+        builder.service(
+                LedgerRoute.PATH, new LedgerRoute(accounts, visibility, pool.time()).service());
     }
 
     private static void mountPool(
@@ -509,7 +511,9 @@ public final class Gateway implements AutoCloseable {
                 "/status",
                 (context, _) ->
                         monitor.status(
-                                visibility.visibility(context), Callers.guestWorkers(context)));
+                                visibility.visibility(context),
+                                Callers.guestWorkers(context),
+                                Viewers.of(context)));
         mount(builder, ApiPaths.POOL, (context, _) -> routes.pool(context));
         mount(builder, ApiPaths.MACHINES, (context, _) -> routes.machines(context));
         mount(builder, ApiPaths.CAPACITY, (context, _) -> routes.capacity(context));

@@ -4,6 +4,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.control.LedgerService;
 import coop.sahkar.coordinator.gateway.access.AccessTable;
 import coop.sahkar.coordinator.gateway.access.Denial;
 import coop.sahkar.coordinator.gateway.access.Operation;
@@ -13,6 +14,8 @@ import coop.sahkar.coordinator.gateway.access.VisitorView;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.http.Callers;
+import coop.sahkar.coordinator.gateway.http.Viewers;
+import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.proto.Problem;
@@ -24,8 +27,11 @@ import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.EmbedReply;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerRequest;
 import coop.sahkar.proto.v1.PoolStatus;
+import io.grpc.Context;
+import io.grpc.Contexts;
 import io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import io.grpc.Metadata;
@@ -39,12 +45,11 @@ import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Enforces the {@link AccessTable} on gRPC calls, and redacts the responses to visitors and guests.
+ * Enforces the {@link AccessTable} on gRPC calls, and redacts the responses to all but operators.
  * It checks every call, so revoking a certificate also affects existing connections.
  */
 final class GrpcAccessInterceptor implements ServerInterceptor {
@@ -58,7 +63,7 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
         this.requesters = requesters;
         this.pool = requesters.pool();
         this.accounts = pool.accessControl().accounts();
-        this.redactor = new GrpcRedactor(pool, requesters.policy().names());
+        this.redactor = new GrpcRedactor(pool, requesters.policy().names(), false);
         this.onRefusedPeer = onRefusedPeer;
     }
 
@@ -103,9 +108,16 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
                 return close(call, Status.INVALID_ARGUMENT.withDescription(malformed.getMessage()));
             }
         }
+        Context grpcContext =
+                LedgerGrpc.SERVICE_NAME.equals(call.getMethodDescriptor().getServiceName())
+                        ? Context.current().withValue(LedgerService.VIEWER, Viewers.of(context))
+                        : Context.current();
         ServerCall.Listener<Q> listener =
-                next.startCall(
-                        mapped(call, message -> visible(message, requester, context)), headers);
+                Contexts.interceptCall(
+                        grpcContext,
+                        mapped(call, message -> visible(message, requester, context)),
+                        headers,
+                        next);
         return operation.visitors() == VisitorView.NAMES_OR_OWN
                         && requester.visibility() != PageVisibility.NAMES
                 ? ownAccountOnly(call, listener, Callers.guest(context).orElseThrow().account())
@@ -221,19 +233,25 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
 
     private Object visible(Object message, Requester requester, ServiceRequestContext context) {
         if (message instanceof PoolStatus status) {
-            return visibleStatus(status, requester, Callers.guestWorkers(context));
+            return visibleStatus(status, requester, context);
         }
-        return requester.visibility() == PageVisibility.NAMES ? message : redactor.redact(message);
+        if (requester.visibility() != PageVisibility.NAMES) {
+            return redactor.redact(message);
+        }
+        return Viewers.of(context).seesAll()
+                ? message
+                : new GrpcRedactor(pool, redactor.names(), true).redact(message);
     }
 
-    private PoolStatus visibleStatus(PoolStatus status, Requester requester, Set<String> own) {
-        WorkerPseudonyms names = redactor.names().except(own);
+    private PoolStatus visibleStatus(
+            PoolStatus status, Requester requester, ServiceRequestContext context) {
+        WorkerPseudonyms names = redactor.names().except(Callers.guestWorkers(context));
         PublicAddress address = requesters.options().publicAddress();
         PageVisibility level = requester.visibility();
         PoolStatus.Builder visible =
                 switch (level) {
                     case NAMES ->
-                            status.toBuilder()
+                            AddressRedactor.redact(status, Viewers.of(context)).toBuilder()
                                     .addAllGateways(
                                             address == null ? List.of() : pool.coordinators());
                     case POOL -> names.redact(status).toBuilder();

@@ -2,21 +2,24 @@ package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
+import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ListModelsReply;
+import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import java.util.List;
 
 /**
- * Removes worker names and addresses from the gRPC responses to visitors, guests and guests'
- * workers.
+ * Removes workers' addresses from the gRPC responses to callers other than operators.
+ *
+ * @param named whether the caller sees workers' names; visitors, guests and their workers may not
  */
-record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
+record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names, boolean named) {
 
     /** Returns a message of the same type. */
     Object redact(Object message) {
@@ -25,13 +28,20 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
             case ListModelsReply reply ->
                     reply.toBuilder()
                             .clearModels()
-                            .addAllModels(
-                                    reply.getModelsList().stream().map(names::redact).toList())
+                            .addAllModels(reply.getModelsList().stream().map(this::redact).toList())
                             .build();
             case RepairReply reply when reply.hasRefused() ->
                     reply.toBuilder().setRefused(redact(reply.getRefused())).build();
             default -> message;
         };
+    }
+
+    private ModelStatus redact(ModelStatus model) {
+        return named ? AddressRedactor.redact(model) : names.redact(model);
+    }
+
+    private String label(String workerId) {
+        return named ? workerId : names.pseudonym(workerId);
     }
 
     private coop.sahkar.proto.v1.Problem redact(coop.sahkar.proto.v1.Problem wire) {
@@ -56,15 +66,22 @@ record GrpcRedactor(GatewayPool pool, WorkerPseudonyms names) {
             var failed = event.getFailedBuilder();
 
             if (!failed.getWorkerId().isEmpty()) {
-                failed.setWorkerId(names.pseudonym(failed.getWorkerId()));
+                failed.setWorkerId(label(failed.getWorkerId()));
             }
+            if (named) {
+                Problem problem = Wire.fromWire(failed.getProblem());
+                failed.setProblem(
+                        Wire.toWire(problem.reworded(AddressRedactor.redact(problem.marked()))));
+            }
+        } else if (event.getPrefilled().hasHeartbeat()) {
+            var heartbeat = event.getPrefilledBuilder().getHeartbeatBuilder();
+            heartbeat.setReason(AddressRedactor.redact(heartbeat.getReason()));
         }
         return event.build();
     }
 
     private void redactRoute(List<RouteStageMessage.Builder> route) {
         route.forEach(stage ->
-                stage.setWorkerId(names.pseudonym(stage.getWorkerId()))
-                        .setEndpoint(HiddenRoutes.ENDPOINT));
+                stage.setWorkerId(label(stage.getWorkerId())).setEndpoint(HiddenRoutes.ENDPOINT));
     }
 }

@@ -7,20 +7,26 @@ import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator.Result;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.Viewer;
 import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.access.Requester;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.GuestView;
+import coop.sahkar.coordinator.gateway.http.Viewers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.ForwardedCaller;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
 import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Collectors;
 
 /**
  * Identifies the sender of a request for the interceptors, and stores its caller and visibility in
@@ -35,7 +41,7 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
     }
 
     /**
-     * Over gRPC, nodes other than guests' workers see everything too. A pool without TLS has no
+     * Over gRPC, nodes other than guests' workers see names too. A pool without TLS has no
      * certificates; there, callers on the machine of this coordinator or of a worker count as
      * nodes, unless visitors see nothing.
      */
@@ -71,6 +77,7 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
                 Enums.getIfPresent(PageVisibility.class, caller.getVisibility())
                         .or(PageVisibility.NOTHING);
         Callers.setVisibility(context, visibility);
+        Viewers.store(context, () -> viewer(context, false));
         return new Requester(
                 authentication,
                 visibility,
@@ -104,11 +111,14 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
                 && (hasCertificate
                         || (direct
                                 && visibility == PageVisibility.POOL
-                                && isOnNodeMachine(context)))) {
+                                && (isOnThisMachine(context)
+                                        || !workersAtPeer(context).isEmpty())))) {
             visibility = PageVisibility.NAMES;
             Callers.markAsNode(context);
         }
         Callers.setVisibility(context, visibility);
+        boolean trustsAddress = nodesSeeNames && direct && visibility == PageVisibility.NAMES;
+        Viewers.store(context, () -> viewer(context, trustsAddress));
         return new Requester(
                 authentication,
                 visibility,
@@ -116,6 +126,35 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
                 identifyGuest(context),
                 direct,
                 options.publicAddress() != null);
+    }
+
+    /**
+     * Decides whose private data a request may read. Its API key decides, or else its certificate.
+     *
+     * @param trustsAddress whether a caller with neither counts as the node on its machine
+     */
+    private Viewer viewer(ServiceRequestContext context, boolean trustsAddress) {
+        PoolState state = pool.accessControl().accounts().localState();
+        Caller caller = Callers.find(context).filter(Caller::authenticated).orElse(null);
+        if (caller != null) {
+            return caller.isOperator()
+                    ? Viewer.OPERATOR
+                    : Viewer.ofAccount(state, caller.account());
+        }
+        NodeName node = certificate(context).orElse(null);
+        if (node != null) {
+            return switch (node.role()) {
+                case COORDINATOR -> Viewer.OPERATOR;
+                case WORKER -> Viewer.ofWorker(state, node.id());
+                case CLIENT -> Viewer.VISITOR;
+            };
+        }
+        if (!trustsAddress) {
+            return Viewer.VISITOR;
+        }
+        return isOnThisMachine(context)
+                ? Viewer.OPERATOR
+                : new Viewer(false, "", workersAtPeer(context));
     }
 
     /** Stores the guest behind a request, if there is one. */
@@ -158,14 +197,21 @@ record Requesters(GatewayPool pool, GatewayOptions options, VisibilityPolicy pol
                 && !context.request().headers().contains(HttpHeaderNames.X_FORWARDED_FOR);
     }
 
-    private boolean isOnNodeMachine(ServiceRequestContext context) {
+    private static boolean isOnThisMachine(ServiceRequestContext context) {
         InetAddress peer = context.remoteAddress().getAddress();
-        return peer.isLoopbackAddress()
-                || peer.equals(context.localAddress().getAddress())
-                || pool.accessControl().accounts().localState().workers().values().stream()
-                        .map(worker ->
-                                worker.endpoint().substring(0, worker.endpoint().lastIndexOf(':')))
-                        .anyMatch(host ->
-                                peer.equals(NetUtil.createInetAddressFromIpAddressString(host)));
+        return peer.isLoopbackAddress() || peer.equals(context.localAddress().getAddress());
+    }
+
+    /** Returns the ids of the workers at the caller's IP address. */
+    private Set<String> workersAtPeer(ServiceRequestContext context) {
+        InetAddress peer = context.remoteAddress().getAddress();
+        return pool.accessControl().accounts().localState().workers().values().stream()
+                .filter(worker -> {
+                    String host =
+                            worker.endpoint().substring(0, worker.endpoint().lastIndexOf(':'));
+                    return peer.equals(NetUtil.createInetAddressFromIpAddressString(host));
+                })
+                .map(WorkerRecord::id)
+                .collect(Collectors.toSet());
     }
 }

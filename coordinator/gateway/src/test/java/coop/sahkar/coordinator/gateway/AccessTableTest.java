@@ -51,10 +51,8 @@ import coop.sahkar.proto.v1.RoutesGrpc;
 import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.testing.SystemStage;
 import io.grpc.MethodDescriptor;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.Comparator;
 import java.util.EnumSet;
 import java.util.HashMap;
@@ -98,8 +96,6 @@ class AccessTableTest {
     private static final Pattern SERVICE_REFUSAL =
             Pattern.compile(
                     "Only coordinators of this pool (share|forward)|a worker can remove only itself|cannot add machines|Only a guest's own|The relay serves");
-
-    private static final Pattern BASE64 = Pattern.compile("[\\w+/-]{40,}");
 
     @TempDir private Path directory;
 
@@ -246,7 +242,7 @@ class AccessTableTest {
                 pool.client(sender).ok("POST", "/v1/completions", body("/v1/completions", false));
             }
             pool.advanceUntil(() ->
-                    pool.client(Sender.MEMBER)
+                    pool.client(Sender.OPERATOR)
                             .send("GET", "/v1/ledger", Map.of())
                             .body()
                             .contains(GUEST));
@@ -545,13 +541,7 @@ class AccessTableTest {
      * Returns other people's names in a reply, each with its context. Also looks inside tickets.
      */
     private static List<String> leaks(AccessTestPool pool, Sender sender, Reply reply) {
-        String plain = reply.metadata() + "\n" + reply.body();
-        String text =
-                plain
-                        + BASE64.matcher(plain)
-                                .results()
-                                .map(run -> decode(run.group()))
-                                .collect(Collectors.joining());
+        String text = reply.decodedText();
         return pool.hidden.stream()
                 .filter(name -> !(GUESTS.contains(sender) && GUESTS_OWN.contains(name)))
                 .filter(text::contains)
@@ -559,11 +549,6 @@ class AccessTableTest {
                         text.substring(Math.max(0, text.indexOf(name) - 60), text.indexOf(name))
                                 + name)
                 .toList();
-    }
-
-    private static String decode(String run) {
-        String whole = run.substring(0, run.length() / 4 * 4).replace('-', '+').replace('_', '/');
-        return new String(Base64.getDecoder().decode(whole), StandardCharsets.ISO_8859_1);
     }
 
     /** Calls an endpoint so that the pool's accounts stay as they are. */

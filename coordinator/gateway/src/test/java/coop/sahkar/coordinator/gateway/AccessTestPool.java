@@ -559,7 +559,9 @@ final class AccessTestPool implements AutoCloseable {
                     call.token(0, "hello");
                     call.finished(FinishReason.FINISH_REASON_STOP, 1);
                 }
-                case REPORTS_A_LOST_WORKER -> call.failWithoutSpare(WORKERS.getLast());
+                case REPORTS_A_LOST_WORKER ->
+                        call.failWithoutSpare(
+                                WORKERS.getLast(), " at " + route.getLast().getEndpoint());
                 case DROPS_THE_CONNECTION ->
                         out.onError(
                                 Status.UNAVAILABLE

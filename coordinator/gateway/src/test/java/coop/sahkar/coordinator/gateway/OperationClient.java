@@ -31,12 +31,16 @@ import io.grpc.Status;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
+import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 
@@ -48,7 +52,25 @@ final class OperationClient implements AutoCloseable {
      * @param status an HTTP status, or the name of a gRPC code
      * @param metadata the headers and trailers
      */
-    record Reply(String status, String metadata, String body) {}
+    record Reply(String status, String metadata, String body) {
+        private static final Pattern BASE64 = Pattern.compile("[\\w+/-]{40,}");
+
+        /** Returns the metadata and the body, followed by the decoded tickets in them. */
+        String decodedText() {
+            String plain = metadata + "\n" + body;
+            return plain
+                    + BASE64.matcher(plain)
+                            .results()
+                            .map(run -> decode(run.group()))
+                            .collect(Collectors.joining());
+        }
+
+        private static String decode(String run) {
+            String whole =
+                    run.substring(0, run.length() / 4 * 4).replace('-', '+').replace('_', '/');
+            return new String(Base64.getDecoder().decode(whole), StandardCharsets.ISO_8859_1);
+        }
+    }
 
     private final Map<String, String> headers = new TreeMap<>();
     private final ClientFactory connections;

@@ -115,8 +115,14 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
 
         /** Fails the call because a worker of the route was lost and has no replacement. */
         void failWithoutSpare(String lost) {
+            failWithoutSpare(lost, "");
+        }
+
+        void failWithoutSpare(String lost, String detail) {
             Problem problem =
-                    Problem.of(Problem.Kind.WORKER_LOST, "Worker %s was lost.".formatted(lost));
+                    Problem.of(
+                            Problem.Kind.WORKER_LOST,
+                            "Worker %s was lost%s.".formatted(lost, detail));
             out.onNext(
                     GenerationEvent.newBuilder()
                             .setFailed(

@@ -29,6 +29,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Starts the public record, writes its ledger postings and seals it; a pure part of {@link
@@ -42,8 +43,9 @@ public final class RecordRules {
     public static final int SEGMENT_BYTES = 4 * 1024 * 1024;
 
     /**
-     * A posting sums up the ledger's changes since the previous one. It waits this long for each
-     * account in it, which bounds the record's growth for pools of any size.
+     * A posting sums up the ledger's changes since the previous one. Below feature level 25, it
+     * waits this long for each account in it, which bounds the record's growth for pools of any
+     * size.
      */
     private static final Duration WAIT_PER_ACCOUNT = Duration.ofMinutes(2);
 
@@ -137,12 +139,57 @@ public final class RecordRules {
     public static boolean isDue(PoolState state, long nowMillis) {
         return state.governance().hasRecord()
                 && (isPostingDue(state, nowMillis)
+                        || isDatedAhead(state, nowMillis)
                         || !SigningKeyRules.dueReplacements(state, nowMillis).isEmpty());
     }
 
     static RuleResult advance(PoolState state, long atMillis) {
         PoolState next = SigningKeyRules.completeReplacements(state, atMillis);
+        if (isDatedAhead(next, atMillis)) {
+            return RuleResult.accept(withPostedAt(next, atMillis));
+        }
         return RuleResult.accept(isPostingDue(next, atMillis) ? post(next, atMillis) : next);
+    }
+
+    /** Whether postings are written once a day, so that they do not show when accounts are used. */
+    public static boolean postsDaily(PoolState state) {
+        return state.cluster().level() >= FeatureLevel.SAFE_DEFAULTS;
+    }
+
+    /**
+     * Prepares for a usage batch. If it is the first since the last posting, the next posting waits
+     * for the end of the batch's day; after an idle day it would otherwise be due at once.
+     */
+    static PoolState beforeUsage(PoolState state, long atMillis) {
+        return postsDaily(state)
+                        && daysSincePosting(state, atMillis) > 0
+                        && unpostedAccounts(state) == 0
+                ? withPostedAt(state, atMillis)
+                : state;
+    }
+
+    /** Whether a wrong clock has put off the next daily posting. */
+    private static boolean isDatedAhead(PoolState state, long nowMillis) {
+        return postsDaily(state) && daysSincePosting(state, nowMillis) < -1;
+    }
+
+    private static long daysSincePosting(PoolState state, long nowMillis) {
+        return TimeUnit.MILLISECONDS.toDays(nowMillis)
+                - TimeUnit.MILLISECONDS.toDays(state.governance().posted().atMillis());
+    }
+
+    private static PoolState withPostedAt(PoolState state, long atMillis) {
+        Posting posted = state.governance().posted();
+        return StateChange.withGovernance(
+                state,
+                state.governance()
+                        .withPosted(
+                                new Posting(
+                                        "",
+                                        0,
+                                        atMillis,
+                                        posted.spentMicros(),
+                                        posted.earnedMicros())));
     }
 
     /** Whether the record exceeds its limit; from feature level 18 it has none. */
@@ -227,22 +274,26 @@ public final class RecordRules {
         return StateChange.withGovernance(state, state.governance().withRecord(record));
     }
 
-    private static boolean isPostingDue(PoolState state, long nowMillis) {
+    private static long unpostedAccounts(PoolState state) {
         Posting posted = state.governance().posted();
-        long changed =
-                state.ledger().accounts().entrySet().stream()
-                        .filter(account ->
-                                account.getValue().earnedMicros()
-                                                != posted.earnedMicros()
-                                                        .getOrDefault(account.getKey(), 0L)
-                                        || account.getValue().spentMicros()
-                                                != posted.spentMicros()
-                                                        .getOrDefault(account.getKey(), 0L))
-                        .count();
+        return state.ledger().accounts().entrySet().stream()
+                .filter(account ->
+                        account.getValue().earnedMicros()
+                                        != posted.earnedMicros().getOrDefault(account.getKey(), 0L)
+                                || account.getValue().spentMicros()
+                                        != posted.spentMicros().getOrDefault(account.getKey(), 0L))
+                .count();
+    }
+
+    private static boolean isPostingDue(PoolState state, long nowMillis) {
+        if (postsDaily(state)) {
+            return daysSincePosting(state, nowMillis) > 0 && unpostedAccounts(state) > 0;
+        }
+        long changed = unpostedAccounts(state);
         long waitMillis = Math.min(MAX_WAIT.toMillis(), WAIT_PER_ACCOUNT.toMillis() * changed);
         // The absolute value recovers from a posting that a wrong clock dated in the future.
         return changed > 0
-                && Math.abs(nowMillis - posted.atMillis()) >= waitMillis
+                && Math.abs(nowMillis - state.governance().posted().atMillis()) >= waitMillis
                 && !isNearlyFull(state);
     }
 

@@ -16,7 +16,9 @@ final class UsageRules {
             case Result.Posted(var next) -> {
                 boolean tracksEarnings = state.cluster().level() >= FeatureLevel.WITHHOLDING;
                 PoolState counted =
-                        StateChange.withDashboard(state, DashboardRules.countUsage(state, batch));
+                        StateChange.withDashboard(
+                                RecordRules.beforeUsage(state, batch.atMillis()),
+                                DashboardRules.countUsage(state, batch));
                 yield RuleResult.accept(
                         StateChange.withLedger(
                                 counted, tracksEarnings ? next : next.withoutEarnings()));

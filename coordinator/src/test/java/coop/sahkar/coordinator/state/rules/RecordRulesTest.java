@@ -24,10 +24,12 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** How the public record starts, and when the ledger is posted to it. */
 class RecordRulesTest {
     private static final long MINUTE = 60_000;
+    private static final long DAY = 1_440 * MINUTE;
 
     private final FakeLog log = new FakeLog();
 
@@ -96,8 +98,46 @@ class RecordRulesTest {
     }
 
     @Test
-    void aPostingSumsUpTheChangesAfterTwoMinutesPerAccount() {
+    void aPostingSumsUpADay() {
         log.raiseFeatureLevel();
+        use(1, 10 * DAY + MINUTE);
+        use(2, 10 * DAY + 500 * MINUTE);
+        accept(new Command.AdvanceRecord(11 * DAY - 1));
+        assertThat(entries()).noneMatch(entry -> entry.contains("posting"));
+
+        assertThat(RecordRules.isDue(log.state(), 11 * DAY)).isTrue();
+        accept(new Command.AdvanceRecord(11 * DAY));
+        assertThat(entries().getLast()).contains("{\"worker/w1\":24}", "{\"asha\":24}");
+
+        use(3, 30 * DAY + MINUTE);
+        assertThat(RecordRules.isDue(log.state(), 31 * DAY - 1)).as("after idle days").isFalse();
+        assertThat(RecordRules.isDue(log.state(), 31 * DAY)).isTrue();
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {0, 900})
+    void aCoordinatorWithAWrongClockNeitherHastensNorStopsPostings(long wrongDay) {
+        log.raiseFeatureLevel();
+        use(1, 10 * DAY);
+        accept(new Command.AdvanceRecord(11 * DAY));
+        int size = entries().size();
+
+        for (int sequence = 2; sequence < 5; sequence++) {
+            use(sequence, wrongDay * DAY);
+            accept(new Command.AdvanceRecord(11 * DAY + sequence * 100L * MINUTE));
+        }
+        assertThat(entries()).hasSize(size);
+
+        accept(new Command.AdvanceRecord(12 * DAY));
+        assertThat(entries().getLast()).contains("{\"asha\":36}");
+    }
+
+    @Test
+    void belowLevel25APostingWaitsTwoMinutesPerAccount() {
+        accept(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "c1:1", FeatureLevel.DONORS, "k1")));
+        accept(new Command.RaiseLevel(FeatureLevel.DONORS));
         use(1);
         accept(new Command.AdvanceRecord(10 * MINUTE));
         assertThat(RecordRules.isDue(log.state(), 99 * MINUTE)).isFalse();
@@ -115,6 +155,10 @@ class RecordRulesTest {
     }
 
     private void use(long sequence) {
+        use(sequence, sequence);
+    }
+
+    private void use(long sequence, long atMillis) {
         Work work = new Work(1, 1);
         accept(
                 new Command.PostUsage(
@@ -122,7 +166,7 @@ class RecordRulesTest {
                                 "c1",
                                 1,
                                 sequence,
-                                sequence,
+                                atMillis,
                                 new TreeMap<>(Map.of("asha", work)),
                                 new TreeMap<>(Map.of("w1", work)),
                                 Work.NONE)));

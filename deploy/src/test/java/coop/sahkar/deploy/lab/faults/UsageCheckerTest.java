@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.faults;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.coordinator.accounts.Viewer;
 import coop.sahkar.coordinator.control.LedgerPages;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.PoolState;
@@ -82,7 +83,11 @@ class UsageCheckerTest {
                 Transition.apply(PoolState.EMPTY, new LoggedCommand(new CommandId(0, 1), post))
                         .state();
         LedgerPart.Builder ledger = LedgerPart.newBuilder();
-        new LedgerPages(state, LedgerRequest.newBuilder().setPostings(true).build())
+        new LedgerPages(
+                        state,
+                        LedgerRequest.newBuilder().setPostings(true).build(),
+                        Viewer.OPERATOR,
+                        0)
                 .forEach(ledger::mergeFrom);
         return ledger.build();
     }

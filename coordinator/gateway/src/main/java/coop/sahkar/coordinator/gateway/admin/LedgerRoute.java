@@ -11,12 +11,14 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.GuestView;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.Viewers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerAmount;
 import coop.sahkar.proto.v1.LedgerHead;
@@ -39,10 +41,12 @@ public final class LedgerRoute {
 
     private final AccountService accounts;
     private final VisibilityPolicy visibilityRules;
+    private final Time time;
 
-    public LedgerRoute(AccountService accounts, VisibilityPolicy visibilityRules) {
+    public LedgerRoute(AccountService accounts, VisibilityPolicy visibilityRules, Time time) {
         this.accounts = accounts;
         this.visibilityRules = visibilityRules;
+        this.time = time;
     }
 
     public HttpService service() {
@@ -80,7 +84,9 @@ public final class LedgerRoute {
                         LedgerRequest.newBuilder()
                                 .setAccount(account == null ? "" : account)
                                 .setPostings(account != null)
-                                .build())
+                                .build(),
+                        Viewers.of(request.context()),
+                        time.unixMillis())
                 .forEach(ledger::mergeFrom);
         UnaryOperator<String> names =
                 recordName -> {
@@ -97,7 +103,7 @@ public final class LedgerRoute {
             String worker = account.substring(AccountName.WORKER_PREFIX.length());
             return AccountName.WORKER_PREFIX + visibilityRules.names().pseudonym(worker);
         }
-        return account.equals(AccountName.COMMONS)
+        return account.equals(AccountName.COMMONS) || account.equals(LedgerPages.CLEARING_ACCOUNT)
                 ? account
                 : visibilityRules.names().pseudonym(account);
     }
@@ -115,7 +121,7 @@ public final class LedgerRoute {
         String search = page.search().toLowerCase(Locale.ROOT);
         List<ObjectNode> found =
                 ledger.getAccountsList().stream()
-                        .filter(entry -> !earnersOnly || entry.getEarnedMicros() > 0)
+                        .filter(entry -> !earnersOnly || hasEarned(entry.getName()))
                         .filter(entry ->
                                 names.apply(entry.getName())
                                         .toLowerCase(Locale.ROOT)
@@ -136,6 +142,12 @@ public final class LedgerRoute {
         return json;
     }
 
+    /** Also true for a new donor, whose credits others see only from the next posting. */
+    private boolean hasEarned(String name) {
+        PoolState state = accounts.localState();
+        return state.ledger().account(LedgerPages.recordName(state, name)).earnedMicros() > 0;
+    }
+
     private static long sum(List<LedgerAmount> amounts) {
         return amounts.stream().mapToLong(LedgerAmount::getMicros).sum();
     }
@@ -153,10 +165,13 @@ public final class LedgerRoute {
         json.put("balance_micros", account.getBalanceMicros());
         json.put("earned_micros", account.getEarnedMicros());
         json.put("spent_micros", account.getSpentMicros());
-        json.put("turns", account.getWeight());
-        json.put(
-                "priority",
-                (double) account.getWeight() / accounts.localState().policy().ledger().minWeight());
+        if (account.getWeight() == 0) {
+            json.putNull("turns").putNull("priority");
+        } else {
+            int minWeight = accounts.localState().policy().ledger().minWeight();
+            json.put("turns", account.getWeight())
+                    .put("priority", (double) account.getWeight() / minWeight);
+        }
         json.put("workers", account.getWorkersCount());
         return json;
     }

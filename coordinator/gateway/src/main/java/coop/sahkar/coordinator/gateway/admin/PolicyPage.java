@@ -173,7 +173,7 @@ public final class PolicyPage {
     private static void putStored(ArrayNode list, GuestPolicy guests) {
         putStored(
                 list,
-                "members' names, machines' ids, and the credits that each account earns and spends; a guest appears by account id, unless an older release created the account",
+                "members' names, machines' ids, and the credits that each account earns and spends per day; a guest appears by account id, unless an older release created the account",
                 "permanently");
         putStored(
                 list,
@@ -243,7 +243,7 @@ public final class PolicyPage {
                         : "Guests are strangers for whom no member vouches. Their workers, if the pool has any, may serve every request. Set served_by to @members to keep a request from them.");
         json.put(
                 "address",
-                "only the coordinators; workers see a pseudonym of the account, and the request's served_by list. A donor's address is also seen by members, and by workers that are neighbours in a route or share a download");
+                "only the coordinators; workers see a pseudonym of the account, and the request's served_by list. A donor's address is also seen by operators, and by workers that are neighbours in a route or share a download");
     }
 
     /**

@@ -8,6 +8,7 @@ import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.Viewer;
 import coop.sahkar.coordinator.control.status.CoordinatorPeers;
 import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
@@ -17,6 +18,7 @@ import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
+import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.PoolSummary;
 import coop.sahkar.coordinator.gateway.page.WorkerListing;
@@ -131,11 +133,13 @@ public final class PoolMonitor implements AutoCloseable {
      *
      * @param own the ids of a guest's workers
      */
-    public HttpResponse status(PageVisibility visibility, Set<String> own) {
-        if (!own.isEmpty() && visibility != PageVisibility.NAMES) {
-            return respondAsync(() ->
-                    HttpData.wrap(
-                            Json.bytes(StatusFields.of(names.except(own).redact(pool.status())))));
+    public HttpResponse status(PageVisibility visibility, Set<String> own, Viewer viewer) {
+        UnaryOperator<PoolStatus> redaction =
+                visibility == PageVisibility.NAMES
+                        ? all -> AddressRedactor.redact(all, viewer)
+                        : names.except(own)::redact;
+        if (viewer.seesAll() || !viewer.workers().isEmpty()) {
+            return respondAsync(() -> statusBody(redaction.apply(pool.status())));
         }
         return respondAsync(() -> {
             PoolStatus current = pool.status();
@@ -144,15 +148,12 @@ public final class PoolMonitor implements AutoCloseable {
             }
             serializedStatus = current;
             return statusBodies.computeIfAbsent(
-                    visibility,
-                    _ ->
-                            HttpData.wrap(
-                                    Json.bytes(
-                                            StatusFields.of(
-                                                    visibility == PageVisibility.NAMES
-                                                            ? current
-                                                            : names.redact(current)))));
+                    visibility, _ -> statusBody(redaction.apply(current)));
         });
+    }
+
+    private static HttpData statusBody(PoolStatus status) {
+        return HttpData.wrap(Json.bytes(StatusFields.of(status)));
     }
 
     /** {@code GET /v1/pool/machines}. */
@@ -288,9 +289,12 @@ public final class PoolMonitor implements AutoCloseable {
         fields.put(
                 "models",
                 PoolSummary.models(
-                        named ? status : names.redact(status),
+                        named
+                                ? AddressRedactor.redact(status, Viewer.VISITOR)
+                                : names.redact(status),
                         pool.models().stream()
-                                .map(model -> named ? model : names.redact(model))
+                                .map(model ->
+                                        named ? AddressRedactor.redact(model) : names.redact(model))
                                 .toList()));
         fields.put("owners", named ? PoolSummary.owners(status) : null);
         fields.put("absent", PoolSummary.absentWorkers(status, named));

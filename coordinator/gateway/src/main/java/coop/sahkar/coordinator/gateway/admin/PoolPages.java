@@ -11,7 +11,9 @@ import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Sunset;
 import coop.sahkar.coordinator.gateway.generation.PoolMetrics;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.coordinator.gateway.http.Viewers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
+import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.proto.ModelDefaults;
@@ -81,7 +83,7 @@ public final class PoolPages {
     private ObjectNode json(ServiceRequestContext context, ModelStatus named) {
         ModelStatus model =
                 visibilityRules.visibility(context) == PageVisibility.NAMES
-                        ? named
+                        ? Viewers.of(context).seesAll() ? named : AddressRedactor.redact(named)
                         : visibilityRules.names().redact(named);
         ObjectNode json = Json.object();
         json.put("id", finder.shortId(model));

@@ -10,6 +10,7 @@ import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
+import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
@@ -129,7 +130,7 @@ final class StreamedCompletion {
 
         @Override
         public void onWaiting(long millis, String reason) {
-            keepAlive(millis, reason);
+            keepAlive(millis, AddressRedactor.redact(reason));
         }
     }
 

@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
+import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.gateway.prefix.PrefixCacheIndex;
@@ -298,15 +299,23 @@ public final class GenerationRunner implements AutoCloseable {
         return caller.isVouched() || caller.node() || visitors == PageVisibility.NAMES;
     }
 
+    /** True for operators, and for a node without a key on this machine. */
+    private static boolean showsAddresses(Caller caller) {
+        return caller.authenticated() ? caller.isOperator() : caller.node() && caller.local();
+    }
+
     /**
      * Returns an error as the caller may see it. Every error about a worker passes here before it
      * is sent.
      */
     public Problem render(Problem cause, Caller caller) {
         Problem problem = pool.explain(cause);
-        return showsNames(caller)
+        if (!showsNames(caller)) {
+            return problem.reworded(MarkedText.of(pseudonyms.redact(problem.marked())));
+        }
+        return showsAddresses(caller)
                 ? problem
-                : problem.reworded(MarkedText.of(pseudonyms.redact(problem.marked())));
+                : problem.reworded(AddressRedactor.redact(problem.marked()));
     }
 
     coop.sahkar.proto.v1.Problem render(coop.sahkar.proto.v1.Problem problem, Caller caller) {

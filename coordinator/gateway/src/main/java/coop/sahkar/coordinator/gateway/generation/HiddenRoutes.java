@@ -18,9 +18,9 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Hides the workers in the resume points of callers that may not see names. A ticket is signed but
- * not encrypted, so each stage gets a hash that any coordinator can recompute from the replicated
- * state.
+ * Hides the workers in the resume points of callers that may not see addresses. A ticket is signed
+ * but not encrypted, so each stage gets a hash that any coordinator can recompute from the
+ * replicated state.
  */
 public final class HiddenRoutes {
     /** Replaces a worker's address; clients require a well-formed one. */

@@ -181,7 +181,7 @@ public final class CompletionService extends JsonService {
                                 resumeTokens.encode(
                                         rawRequest,
                                         identity,
-                                        caller.isVouched()
+                                        caller.isOperator()
                                                 ? point
                                                 : HiddenRoutes.hide(
                                                         dispatcher.runner().pool(), point)),

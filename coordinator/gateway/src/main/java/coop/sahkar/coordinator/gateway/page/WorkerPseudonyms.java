@@ -138,12 +138,7 @@ public final class WorkerPseudonyms {
     private WorkerStatus.Builder redact(WorkerStatus.Builder worker) {
         worker.getLatenciesBuilderList()
                 .forEach(peer -> peer.setWorkerId(pseudonym(peer.getWorkerId())));
-        for (var shard : worker.getAssignedBuilderList()) {
-            shard.clearSources();
-            if (shard.hasDraft()) {
-                shard.getDraftBuilder().clearSources();
-            }
-        }
+        AddressRedactor.clearSources(worker);
         var hello = worker.getHelloBuilder();
         if (own.contains(hello.getWorkerId())) {
             return worker;

@@ -12,6 +12,7 @@ import { useFetch } from "./requests.js";
  * @property {number} balance_micros
  * @property {number} earned_micros
  * @property {number} spent_micros
+ * @property {number | null} turns null if the totals are as of the ledger's time
  * @property {number} workers
  */
 
@@ -23,6 +24,11 @@ function displayName(account) {
   return account === ANONYMOUS_ACCOUNT
     ? t("anonymousAccount")
     : bidiIsolate(account.replace(/^worker\//, ""));
+}
+
+/** @param {{ at: number }} props */
+function AsOf({ at }) {
+  return h("p", { class: "muted" }, t("creditsAsOf", { when: formatTime(at) }));
 }
 
 /** @param {{ name: string }} props */
@@ -48,6 +54,7 @@ function AccountStatement({ name }) {
         h("div", { key: textKey }, h("dt", {}, t(textKey)), h("dd", {}, formatCredits(micros))),
       ),
     ),
+    balance.turns === null && h(AsOf, { at: value.at }),
     value.postings.length > 0 &&
       h(
         "table",
@@ -120,6 +127,7 @@ export function Contributors({ account }) {
         ),
       ),
     ),
+    contributors.some(({ turns }) => turns === null) && h(AsOf, { at: ledger.value.at }),
     ledger.value &&
       h(Pagination, { page: ledger.value, pageSize: PAGE_SIZE, onNavigate: setFirst }),
     ownAccount && [

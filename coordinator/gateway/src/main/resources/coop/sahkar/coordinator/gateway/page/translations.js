@@ -1424,6 +1424,10 @@ export const TEXTS = {
   earned: ["Given", "दिया"],
   spent: ["Used", "खर्च किया"],
   balance: ["Balance", "शेष"],
+  creditsAsOf: [
+    "Others' credits are updated once a day, most recently at {when}.",
+    "दूसरों के क्रेडिट दिन में एक बार अपडेट होते हैं; पिछला अपडेट: {when}।",
+  ],
   postings: ["The last entries", "पिछली प्रविष्टियाँ"],
   when: ["When", "कब"],
 

@@ -32,6 +32,8 @@ import picocli.CommandLine.Parameters;
             "",
             "Workers earn micro-credits for each token through each layer, and callers spend them, so all balances sum to zero. Coordinators count both sides themselves and post the totals every few seconds. The account 'commons' pays for callers without an account. Credits cannot be bought or transferred. Accounts that recently contributed much and used little get a higher scheduling weight when requests are queued.",
             "",
+            "Unless you are an operator, you see other accounts as of midnight UTC, and only your own postings. The row 'others/today' balances your credits since then.",
+            "",
             "A worker earns for the account whose join token it used; otherwise for the account that its donor claimed with 'sahkar worker --owner', which is not verified. 'sahkar member claim' moves what a machine earned without an owner to your account. From another machine, reading the ledger may need an API key.",
             ""
         },
@@ -164,7 +166,7 @@ public final class LedgerCommand extends Subcommand {
         if (ledger.accounts().isEmpty()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "No account %s has earned or spent anything; 'sahkar ledger' lists those that have."
+                    "No account %s has earned or spent anything that you can see; 'sahkar ledger' lists those that have."
                             .formatted(name));
         }
         LedgerSnapshot result = ledger;

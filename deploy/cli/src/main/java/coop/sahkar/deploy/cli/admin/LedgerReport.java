@@ -42,7 +42,7 @@ final class LedgerReport {
                     credits(account.getBalanceMicros()),
                     credits(account.getEarnedMicros()),
                     credits(account.getSpentMicros()),
-                    account.getWeight(),
+                    isLive(account) ? account.getWeight() : "-",
                     account.getWorkersCount() == 0
                             ? "-"
                             : String.join(
@@ -56,12 +56,20 @@ final class LedgerReport {
                                 head.getSumMicros() == 0
                                         ? "are zero"
                                         : "are " + credits(head.getSumMicros()))
-                + "Price per token and layer: %d micro-credits for completions, %d for prompts (%d %% of that if cached). As of %s.\n"
+                + "Price per token and layer: %d micro-credits for completions, %d for prompts (%d %% of that if cached).\n"
                         .formatted(
                                 head.getAnswerPriceMicros(),
                                 head.getPromptPriceMicros(),
-                                100 - head.getCachedDiscountPercent(),
-                                formatTime(head.getAtMillis()));
+                                100 - head.getCachedDiscountPercent())
+                + (ledger.accounts().stream().allMatch(LedgerReport::isLive)
+                                ? "As of %s.\n"
+                                : "Others' accounts are as of %s; only their owners and operators see later credits.\n")
+                        .formatted(formatTime(head.getAtMillis()));
+    }
+
+    /** A coordinator sends no weight with an account that is as of the record's last posting. */
+    private static boolean isLive(LedgerAccount account) {
+        return account.getWeight() > 0;
     }
 
     private static int postingIntervalSeconds(LedgerHead head) {
@@ -75,9 +83,16 @@ final class LedgerReport {
         text.append("  balance  %s credits\n".formatted(credits(account.getBalanceMicros())));
         text.append("  earned   %s\n".formatted(credits(account.getEarnedMicros())));
         text.append("  spent    %s\n".formatted(credits(account.getSpentMicros())));
-        text.append("  weight   %d\n".formatted(account.getWeight()));
+        if (isLive(account)) {
+            text.append("  weight   %d\n".formatted(account.getWeight()));
+        }
         if (account.getWorkersCount() > 0) {
             text.append("  workers  %s\n".formatted(String.join(" ", account.getWorkersList())));
+        }
+        if (!isLive(account)) {
+            return text
+                    + "\nAs of %s; only its owner and operators see later credits and postings.\n"
+                            .formatted(formatTime(ledger.head().getAtMillis()));
         }
         if (ledger.postings().isEmpty()) {
             return text.append("\nNo postings of this account are retained.\n").toString();
@@ -157,7 +172,7 @@ final class LedgerReport {
         fields.put("balance_micros", account.getBalanceMicros());
         fields.put("earned_micros", account.getEarnedMicros());
         fields.put("spent_micros", account.getSpentMicros());
-        fields.put("turns", account.getWeight());
+        fields.put("turns", isLive(account) ? account.getWeight() : null);
         fields.put("workers", account.getWorkersList());
         return fields;
     }

@@ -290,7 +290,7 @@ public final class StatusReport {
                                 ? hello.getWorkerId()
                                 : "%s (%s)".formatted(hello.getName(), hello.getWorkerId()))
                         + guestMark(worker),
-                hello.getEndpoint(),
+                hello.getEndpoint().isEmpty() ? "-" : hello.getEndpoint(),
                 ByteSizes.format(PoolCapacity.lentBytes(worker)),
                 hello.getThreads(),
                 (worker.getPresent() || worker.getLeaving() ? "now" : lastSeen(worker))

@@ -40,20 +40,25 @@ public record MemberAccess(PoolOptions pool, String key) {
                             !account.pin().isEmpty() && account.pin().equals(pool.caPin()))
                     .ifPresent(account -> account.addCoordinators(gateways));
         }
-        Optional<Transport> node = status.getAnonymized() ? pool.nodeTransport() : Optional.empty();
+        // Without a key, the certificate also shows its node's address and credits.
+        return status.getAnonymized() || key.isEmpty() ? statusAsNode().orElse(status) : status;
+    }
+
+    private Optional<PoolStatus> statusAsNode() {
         try {
-            return node.map(transport -> PoolCalls.status(pool.addresses(), transport))
-                    .orElse(status);
+            return pool.nodeTransport().map(node -> PoolCalls.status(pool.addresses(), node));
         } catch (CommandFailure _) {
-            return status;
+            return Optional.empty();
         }
     }
 
     /** The transport for other calls that are for members only. */
     public Transport transport() {
         return pool.nodeTransport()
-                .filter(_ ->
-                        PoolCalls.status(pool.addresses(), pool.transport(), key).getAnonymized())
+                .filter(_ -> {
+                    PoolStatus status = PoolCalls.status(pool.addresses(), pool.transport(), key);
+                    return status.getAnonymized() || (key.isEmpty() && statusAsNode().isPresent());
+                })
                 .orElseGet(pool::transport);
     }
 

@@ -477,7 +477,8 @@ public final class Diagnosis {
             return;
         }
         String endpoint = worker.getHello().getEndpoint();
-        Map<String, Object> address = Map.of("address", endpoint);
+        Map<String, Object> address =
+                Map.of("address", endpoint.isEmpty() ? "its address" : endpoint);
         if (worker.getReach() == ReachState.REACH_STATE_UNREACHABLE) {
             add(Urgency.SOON, FindingType.WORKER_UNREACHABLE, address);
         } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED

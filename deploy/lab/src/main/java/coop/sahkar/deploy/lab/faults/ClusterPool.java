@@ -18,6 +18,8 @@ import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
+import coop.sahkar.proto.v1.LedgerGrpc;
+import coop.sahkar.proto.v1.LedgerGrpc.LedgerBlockingStub;
 import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelStatus;
@@ -28,6 +30,7 @@ import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.proto.v1.WorkerStatus;
 import io.grpc.Channel;
+import io.grpc.ClientInterceptor;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.StatusRuntimeException;
@@ -338,6 +341,15 @@ public final class ClusterPool implements AutoCloseable {
 
     /** A stub for a coordinator's accounts and policy, authenticated with its operator key. */
     public AccountsBlockingStub accounts(String id) {
+        return AccountsGrpc.newBlockingStub(channel(id)).withInterceptors(asOperator(id));
+    }
+
+    /** A stub for a coordinator's ledger; only an operator gets the credits of the current day. */
+    public LedgerBlockingStub ledger(String id) {
+        return LedgerGrpc.newBlockingStub(channel(id)).withInterceptors(asOperator(id));
+    }
+
+    private ClientInterceptor asOperator(String id) {
         String key =
                 HostKey.read(folder.path().resolve(id).resolve("coordinator"))
                         .orElseThrow(() ->
@@ -346,8 +358,7 @@ public final class ClusterPool implements AutoCloseable {
                                                 .formatted(id)));
         Metadata headers = new Metadata();
         headers.put(AUTHORIZATION, "Bearer " + key);
-        return AccountsGrpc.newBlockingStub(channel(id))
-                .withInterceptors(MetadataUtils.newAttachHeadersInterceptor(headers));
+        return MetadataUtils.newAttachHeadersInterceptor(headers);
     }
 
     /** A coordinator's gateway address as {@code host:port}. */

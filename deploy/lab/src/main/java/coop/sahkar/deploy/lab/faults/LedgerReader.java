@@ -1,7 +1,6 @@
 package coop.sahkar.deploy.lab.faults;
 
 import coop.sahkar.deploy.lab.common.BenchException;
-import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.LedgerRequest;
 import io.grpc.StatusRuntimeException;
@@ -41,7 +40,7 @@ record LedgerReader(ClusterPool pool) {
         for (String id : pool.ids()) {
             try {
                 Iterator<LedgerPart> parts =
-                        LedgerGrpc.newBlockingStub(pool.channel(id))
+                        pool.ledger(id)
                                 .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
                                 .read(request);
                 LedgerPart.Builder ledger = LedgerPart.newBuilder();

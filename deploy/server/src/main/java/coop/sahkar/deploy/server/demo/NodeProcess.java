@@ -152,7 +152,7 @@ public final class NodeProcess implements AutoCloseable {
         command.addAll(List.of("--config", emptySettings.toString()));
         if (network != null) {
             command.add("--expose-without-encryption");
-            // The benchmark reads the status and the ledger from another namespace.
+            // The benchmark reads the status from another namespace.
             command.addAll(List.of("--public-visibility", "names"));
         }
         ProcessBuilder builder =
