@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.control.status.PoolStatusView;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.deploy.cli.connect.HomeFolder;
 import coop.sahkar.deploy.cli.doctor.RestoreWarning;
 import coop.sahkar.deploy.cli.support.DataOptions;
 import coop.sahkar.deploy.cli.support.Subcommand;
@@ -29,7 +30,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Restore a backup into a new coordinator's data folder.",
             "",
-            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and certificate options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards. Changes made after the backup are lost, so later revocations, suspensions and deletions must be repeated. A pool with guests or open sign-up starts in a lockdown.",
+            "Use this when all coordinators are lost, to move to another server, or to test a copy of a pool. The backup's public name, addresses and remembered options become the defaults. The old coordinators are not members of the restored pool: run this one with 'sahkar coordinator', then join others. Workers that find it at the old address reconnect with their shards. Changes made after the backup are lost, so later revocations, suspensions and deletions must be repeated. A pool with guests or open sign-up starts in a lockdown.",
             ""
         },
         footer = {"", "Examples:", "  sahkar coordinator restore pool.backup --data /srv/new"})
@@ -68,8 +69,10 @@ final class RestoreCommand extends Subcommand {
                     e);
         }
         out().println(
-                        "Restored to %s; run 'sahkar coordinator' with the same --data to start it"
-                                .formatted(folder));
+                        "Restored to %s; run 'sahkar %s' with the same --data to start it"
+                                .formatted(
+                                        folder,
+                                        HomeFolder.isHome(folder) ? "home" : "coordinator"));
         out().flush();
         note(RestoreWarning.text(PoolStatusView.toWire(restored.restore())));
         if (restored.lockedDown()) {
