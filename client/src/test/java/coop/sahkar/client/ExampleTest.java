@@ -108,7 +108,7 @@ class ExampleTest {
         messages.add(ChatMessage.user("What time is it?"));
         Completion answer = client.complete(InferenceRequest.chat("m", messages).with(tools));
         while (answer.finishReason() == Completion.FinishReason.TOOL_CALLS) {
-            messages.add(ChatMessage.assistant(answer.text(), answer.toolCalls()));
+            messages.add(ChatMessage.assistant(answer.answer(), answer.toolCalls()));
             for (ToolCall call : answer.toolCalls()) {
                 messages.add(ChatMessage.tool(call.id(), "17:00"));
             }

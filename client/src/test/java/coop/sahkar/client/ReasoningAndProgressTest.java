@@ -22,6 +22,44 @@ class ReasoningAndProgressTest {
     private static final InferenceRequest REQUEST = InferenceRequest.ask("tiny", "How many sacks?");
 
     @Test
+    void aToolCallCarriesItsReasoningBackToThePool() throws IOException {
+        FakePool.Script script =
+                (request, out) -> {
+                    GenerationEvent.Builder started = FakePool.started().toBuilder();
+                    started.getStartedBuilder()
+                            .getThoughtsBuilder()
+                            .setBegin("<think>")
+                            .setEnd("</think>");
+                    out.onNext(started.build());
+                    out.onNext(FakePool.delta(4, "<think>Count them.</think><tool_call>\n"));
+                    out.onNext(
+                            FakePool.delta(
+                                    5, "{\"name\": \"f\", \"arguments\": {}}\n</tool_call>"));
+                    out.onNext(FakePool.finishedWithStop(2));
+                    out.onCompleted();
+                };
+        List<Tool> tools = List.of(new Tool("f", "Counts.", "{\"type\":\"object\"}"));
+        try (FakePool pool = new FakePool(script);
+                InferenceClient client =
+                        InferenceClient.builder()
+                                .pool(pool.address())
+                                .time(TestDefaults.TIME)
+                                .build()) {
+            Completion called = client.complete(REQUEST.with(tools));
+            List<ChatMessage> messages =
+                    List.of(
+                            ChatMessage.assistant(called.answer(), called.toolCalls()),
+                            ChatMessage.assistant(called.text(), called.toolCalls()),
+                            ChatMessage.tool(called.toolCalls().get(0).id(), "12"));
+            client.complete(InferenceRequest.chat("tiny", messages).with(tools));
+
+            assertThat(pool.requests.get(1).getChat().getMessagesList())
+                    .extracting(message -> message.getThought() + "|" + message.getContent())
+                    .containsExactly("Count them.|", "|<think>Count them.</think>", "|12");
+        }
+    }
+
+    @Test
     void aPoolReportsItsWaitsAndThenReasoningApartFromTheAnswer() throws IOException {
         FakePool.Script script =
                 (request, out) -> {

@@ -18,12 +18,16 @@ import org.jspecify.annotations.Nullable;
  * the calls, so it has a parser of its own. Confined to the thread that reads the response.
  */
 final class OutputSplitter {
+    /** Marks a {@link ToolCall#signature} as the reasoning that preceded a pool's call. */
+    static final String SIGNATURE_PREFIX = "pool-reasoning:";
+
     private final Set<String> toolNames;
     private final boolean constrained;
     private final CalledFunctions calledTools = new CalledFunctions();
     private @Nullable CallReader reader;
     private @Nullable OutputParser parser;
     private final StringBuilder reasoning = new StringBuilder();
+    private final StringBuilder allReasoning = new StringBuilder();
     private final StringBuilder answer = new StringBuilder();
     private boolean started;
     private String requestId = "";
@@ -71,6 +75,9 @@ final class OutputSplitter {
     private String collect(OutputParser.Chunk chunk) {
         String content = text(chunk.parts());
         reasoning.append(chunk.reasoning());
+        if (!toolNames.isEmpty()) {
+            allReasoning.append(chunk.reasoning());
+        }
         answer.append(content);
         chunk.parts().stream()
                 .filter(part -> !(part instanceof CallReader.Part.Text))
@@ -98,7 +105,7 @@ final class OutputSplitter {
         return text;
     }
 
-    /** Returns the tool calls parsed so far. */
+    /** Returns the tool calls parsed so far; the first carries the reasoning. */
     List<ToolCall> toolCalls() {
         List<ToolCall> calls = new ArrayList<>();
         for (int i = 0; i < calledTools.count(); i++) {
@@ -106,7 +113,10 @@ final class OutputSplitter {
                     new ToolCall(
                             "call_%s_%s".formatted(requestId, i),
                             calledTools.name(i),
-                            calledTools.arguments(i)));
+                            calledTools.arguments(i),
+                            i > 0 || allReasoning.isEmpty()
+                                    ? ""
+                                    : SIGNATURE_PREFIX + allReasoning));
         }
         return calls;
     }

@@ -108,6 +108,7 @@ final class PoolMessages {
                     chat.addMessagesBuilder()
                             .setRole(source.role().wireName())
                             .setContent(source.content())
+                            .setThought(reasoning(source))
                             .setCallId(source.toolCallId());
             source.images().forEach(url -> message.addImages(PoolImages.fromUrl(url)));
             for (ToolCall call : source.toolCalls()) {
@@ -124,6 +125,17 @@ final class PoolMessages {
                     .setParameters(tool.parameters());
         }
         return PoolImages.checkSize(chat.build());
+    }
+
+    /** The reasoning in a message's calls, unless its content is a text that still has it. */
+    private static String reasoning(ChatMessage message) {
+        return message.toolCalls().stream()
+                .map(ToolCall::signature)
+                .filter(signature -> signature.startsWith(OutputSplitter.SIGNATURE_PREFIX))
+                .map(signature -> signature.substring(OutputSplitter.SIGNATURE_PREFIX.length()))
+                .filter(reasoning -> !message.content().contains(reasoning))
+                .findFirst()
+                .orElse("");
     }
 
     static Answering answering(Started started) {

@@ -123,6 +123,7 @@ class ChatsPageIT extends InBrowser {
             assertThat(request)
                     .contains(prompt, "\"temperature\":0.5", "\"max_tokens\":3", "\"top_p\":0.9,")
                     .contains("\"reasoning_budget_tokens\":2000")
+                    .containsPattern("\"cache_salt\":\"[0-9a-f]{24}\"")
                     .doesNotContain("seed");
             hema.awaitReply();
 

@@ -141,6 +141,32 @@ class RequestFieldsTest {
         assertThat(reply.json().get("content").stringValue()).isEmpty();
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"add_special_tokens", "add_bos_token"})
+    void aPlainPromptCanLeaveOutTheBosToken(String name) {
+        String fields = "\"%s\":false".formatted(name);
+        post(Endpoint.LLAMA_COMPLETION, request(Endpoint.LLAMA_COMPLETION, fields));
+        assertThat(promptTokens()).containsExactly(List.of((int) 'x'));
+
+        post(
+                Endpoint.COMPLETIONS,
+                request(Endpoint.COMPLETIONS, fields + ",\"prompt\":[\"a\",[7]]"));
+        assertThat(promptTokens()).containsExactlyInAnyOrder(List.of((int) 'a'), List.of(7));
+
+        String scoring = fields + ",\"echo\":true,\"logprobs\":1";
+        assertThat(
+                        post(Endpoint.COMPLETIONS, request(Endpoint.COMPLETIONS, scoring))
+                                .reply()
+                                .body())
+                .contains(name + " cannot be false");
+    }
+
+    private List<List<Integer>> promptTokens() {
+        return head.requests.stream()
+                .map(run -> run.getRequest().getTokens().getTokensList())
+                .toList();
+    }
+
     @Test
     void theWebUiOfLlamaServerContinuesAMessage() {
         String fields =

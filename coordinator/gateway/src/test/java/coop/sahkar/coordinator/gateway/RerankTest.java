@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.v1.FinishReason;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -54,6 +55,20 @@ class RerankTest {
             assertThat(json.at("/results/1/relevance_score").doubleValue()).isLessThan(0.5);
         }
         assertThat(head.requests.getFirst().getRequest().getMaxTokens()).isEqualTo(1);
+    }
+
+    @Test
+    void aModelWithAFixedPromptRejectsAnInstruction() {
+        fixture.pool.task = ModelTask.RERANKING;
+        fixture.head("a", judging());
+
+        Caller.Reply reply =
+                rerank(
+                        "/rerank",
+                        "\"query\":\"Wet?\",\"documents\":[\"sun\"],\"instruction\":\"Find poems\"");
+
+        assertThat(reply.status()).isEqualTo(400);
+        assertThat(reply.json().at("/error/param").asString()).isEqualTo("instruction");
     }
 
     @Test

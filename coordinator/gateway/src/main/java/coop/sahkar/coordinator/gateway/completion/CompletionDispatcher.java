@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.gateway.request.ContextTruncator;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.InfillPrompter;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
+import coop.sahkar.coordinator.gateway.request.PromptTokenizer;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Problem;
@@ -42,6 +43,7 @@ public final class CompletionDispatcher {
     private final boolean exposeRoutes;
     private final VisibilityPolicy viewers;
     private final InfillPrompter fillIn;
+    private final PromptTokenizer promptTokenizer;
     private final AliasSelector aliases;
     private final ContextTruncator truncator;
     private final RecentResponses responses;
@@ -60,6 +62,7 @@ public final class CompletionDispatcher {
         this.exposeRoutes = exposeRoutes;
         this.viewers = viewers;
         this.fillIn = new InfillPrompter(new TokenizerClient(runner));
+        this.promptTokenizer = new PromptTokenizer(new TokenizerClient(runner));
         this.aliases = new AliasSelector(runner, fillIn);
         this.truncator = new ContextTruncator(runner);
         this.responses = new RecentResponses(runner.pool());
@@ -147,10 +150,14 @@ public final class CompletionDispatcher {
         String model = runner.models().resolveId(original.generate().getModel()).orElse("");
         OpenAiRequest resolved = original.withModel(model);
         FillInMiddle fillInMiddle = original.prompts().fillInMiddle();
-        if (fillInMiddle != null) {
+        if (fillInMiddle != null || PromptTokenizer.isNeeded(resolved)) {
+            CompletableFuture<OpenAiRequest> tokenized =
+                    fillInMiddle == null
+                            ? promptTokenizer.apply(resolved, caller)
+                            : fillIn.apply(resolved, fillInMiddle, caller);
             return HttpResponse.of(
-                    fillIn.apply(resolved, fillInMiddle, caller)
-                            .thenApply(filled -> start(filled, format, caller))
+                    tokenized
+                            .thenApply(withTokens -> start(withTokens, format, caller))
                             .exceptionally(thrown ->
                                     format.errorResponse(InvalidRequestException.unwrap(thrown))));
         }

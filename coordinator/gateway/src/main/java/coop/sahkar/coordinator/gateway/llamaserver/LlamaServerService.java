@@ -37,6 +37,8 @@ public final class LlamaServerService extends JsonService {
             List.of(
                     "model",
                     "prompt",
+                    "add_special_tokens",
+                    "add_bos_token",
                     "stream",
                     "n",
                     "n_cmpl",

@@ -130,8 +130,10 @@ public final class RerankService extends JsonService {
         String instruction = fields.text("instruction", DEFAULT_INSTRUCTION);
         InputLimits limits = InputLimits.read(fields, false);
         boolean encoder = models.isEncoder(model);
-        if (encoder && fields.has("instruction")) {
-            adjusted.add("instruction");
+        if (encoder && !instruction.isBlank() && !instruction.equals(DEFAULT_INSTRUCTION)) {
+            throw new InvalidRequestException(
+                    "instruction",
+                    "instruction is not supported by this model, whose prompt is fixed; leave it out.");
         }
         Function<List<String>, HttpResponse> score =
                 texts -> {

@@ -172,6 +172,11 @@ public record OpenAiRequest(
         return with(change.apply(generate), adjusted, prompts.withOthers(others));
     }
 
+    /** Returns a copy with other requests for all its prompts. */
+    OpenAiRequest replacePrompts(List<GenerateRequest> all) {
+        return with(all.getFirst(), adjusted, prompts.withOthers(all.subList(1, all.size())));
+    }
+
     /** Returns a copy whose prompts are echoed before their completions. */
     OpenAiRequest withEchoes(List<GenerateRequest> all, List<Echo> echoes) {
         return with(
@@ -181,7 +186,10 @@ public record OpenAiRequest(
     /** Returns a validated copy with fill-in-the-middle prompts. */
     OpenAiRequest withInfillPrompts(List<GenerateRequest> all) {
         List<GenerateRequest> others = all.subList(1, all.size());
-        return with(all.getFirst(), adjusted, new Prompts(others, false, List.of(), false, null))
+        return with(
+                        all.getFirst(),
+                        adjusted,
+                        new Prompts(others, false, List.of(), false, null, true))
                 .validated();
     }
 
@@ -200,7 +208,7 @@ public record OpenAiRequest(
         return with(
                 other,
                 adjusted,
-                new Prompts(prompts.others(), false, List.of(), false, fillInMiddle));
+                new Prompts(prompts.others(), false, List.of(), false, fillInMiddle, true));
     }
 
     /**

@@ -21,17 +21,19 @@ import tools.jackson.databind.JsonNode;
  * @param echoes how to echo each prompt; empty until resolved
  * @param promptOnly whether the caller wants only the prompt's data and no completion
  * @param fillInMiddle the fill-in-the-middle fields; null for a plain completion
+ * @param addBos whether a text prompt starts with the BOS token, if the model has one
  */
 public record Prompts(
         List<GenerateRequest> others,
         boolean echo,
         List<Echo> echoes,
         boolean promptOnly,
-        @Nullable FillInMiddle fillInMiddle) {
+        @Nullable FillInMiddle fillInMiddle,
+        boolean addBos) {
     /** llama-server's field for the text of a prompt that may come with images. */
     private static final String PROMPT_STRING_FIELD = "prompt_string";
 
-    static final Prompts NONE = new Prompts(List.of(), false, List.of(), false, null);
+    static final Prompts NONE = new Prompts(List.of(), false, List.of(), false, null, true);
 
     /**
      * Parses a string, an array of token ids, or an array of either.
@@ -96,12 +98,24 @@ public record Prompts(
             setters.get(i).accept(other);
             others.add(other.build());
         }
+        String bosField =
+                fields.flag("add_special_tokens", true) ? "add_bos_token" : "add_special_tokens";
+        boolean addBos = fields.flag(bosField, true);
+        boolean hasText =
+                request.hasPrompt() || others.stream().anyMatch(GenerateRequest::hasPrompt);
+        if (!addBos && hasText && fields.flag("echo") && request.getSampling().getChances() > 0) {
+            throw new InvalidRequestException(
+                    bosField,
+                    bosField
+                            + " cannot be false with echo and logprobs; send the prompt as token ids.");
+        }
         return new Prompts(
                 others,
                 fields.flag("echo"),
                 List.of(),
                 isPromptOnly(fields),
-                FillInMiddle.read(fields));
+                FillInMiddle.read(fields),
+                addBos);
     }
 
     /** A caller that only scores a text sends {@code max_tokens: 0}. */
@@ -111,12 +125,12 @@ public record Prompts(
     }
 
     Prompts withOthers(List<GenerateRequest> newOthers) {
-        return new Prompts(newOthers, echo, echoes, promptOnly, fillInMiddle);
+        return new Prompts(newOthers, echo, echoes, promptOnly, fillInMiddle, addBos);
     }
 
     /** Returns a copy whose prompts are echoed before their completions. */
     Prompts withEchoes(List<GenerateRequest> newOthers, List<Echo> newEchoes) {
-        return new Prompts(newOthers, true, newEchoes, promptOnly, null);
+        return new Prompts(newOthers, true, newEchoes, promptOnly, null, addBos);
     }
 
     /** Wraps a choice's listener to apply {@code echo} and {@code max_tokens: 0}. */

@@ -92,7 +92,10 @@ public final class UnsupportedParameters {
                     row(GENERATION, OFF, "prompt_embeds image_data"),
                     row(with(TEMPLATED, RERANK), OFF, "chat_template"),
                     row(TEMPLATED, OFF, "documents chat_template_kwargs.documents"),
+                    row(TEMPLATED, OFF, "chat_template_kwargs.tools"),
                     // Output that the caller would miss.
+                    row(RAW_PROMPT, TRUE, "skip_special_tokens"),
+                    row(RAW_PROMPT, OFF, "preserved_tokens"),
                     row(GENERATION, NEVER, "prompt_logprobs"),
                     row(GENERATION, OFF, "post_sampling_probs logprob_token_ids"),
                     row(GENERATION, OFF, "return_token_ids return_tokens_as_token_ids"),
@@ -116,6 +119,7 @@ public final class UnsupportedParameters {
                     row(Set.of(RESPONSES), UnsupportedParameters::omitsLogprobs, "include"),
                     row(Set.of(RESPONSES), JsonNode::isObject, "reasoning"),
                     row(Set.of(MESSAGES), OFF, "mcp_servers container"),
+                    row(Set.of(MESSAGES), oneOf("global"), "inference_geo"),
                     // Embeddings and reranking.
                     row(POOLING, TRUE, "add_special_tokens use_activation normalize"),
                     row(POOLING, oneOf("right"), "truncation_side"),
@@ -144,7 +148,7 @@ public final class UnsupportedParameters {
                     row(Set.of(RESPONSES), NEVER, "text.verbosity"),
                     row(GENERATION, NEVER, "reasoning_effort verbosity service_tier"),
                     row(Set.of(CHAT, COMPLETIONS), NEVER, "store"),
-                    row(Set.of(MESSAGES), NEVER, "context_management speed inference_geo"),
+                    row(Set.of(MESSAGES), NEVER, "context_management speed"),
                     // Sampling and stopping. llama.cpp's editor plugins always send n_indent.
                     row(GENERATION, OFF, "sampler_priority repetition_decay"),
                     row(GENERATION, TRUE, "temperature_last"),
@@ -153,16 +157,16 @@ public final class UnsupportedParameters {
                     row(Set.of(INFILL), OFF, "n_indent"),
                     // The prompt.
                     row(GENERATION, OFF, "n_keep n_discard num_keep"),
-                    row(RAW_PROMPT, TRUE, "add_special_tokens add_bos_token"),
+                    row(Set.of(INFILL), TRUE, "add_special_tokens add_bos_token"),
                     row(CHATS, OFF, "add_special_tokens"),
                     row(TEMPLATED, OFF, "mm_processor_kwargs media_io_kwargs"),
                     row(TEMPLATED, OFF, "messages.tools tools.defer_loading"),
-                    row(TEMPLATED, OFF, "chat_template_kwargs.tools"),
                     row(TEMPLATED, TRUE, "chat_template_kwargs.add_generation_prompt"),
                     row(Set.of(EMBEDDINGS), OFF, "input_type"),
                     // The form of the output.
-                    row(GENERATION, TRUE, "skip_special_tokens"),
-                    row(GENERATION, OFF, "preserved_tokens guided_whitespace_pattern"),
+                    row(CHATS, TRUE, "skip_special_tokens"),
+                    row(CHATS, OFF, "preserved_tokens"),
+                    row(GENERATION, OFF, "guided_whitespace_pattern"),
                     row(GENERATION, OFF, "structured_outputs.whitespace_pattern"),
                     row(GENERATION, OFF, "structured_outputs.disable_any_whitespace"),
                     row(CHATS, oneOf("auto", "deepseek"), "reasoning_format"),

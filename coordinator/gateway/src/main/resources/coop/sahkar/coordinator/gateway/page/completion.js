@@ -1,7 +1,7 @@
 // Requests a chat completion and streams it into its chat. The stream continues while the user
 // views another page or chat.
 
-import { ApiError, streamEvents } from "./api.js";
+import { ApiError, getApiKey, streamEvents } from "./api.js";
 import { activeRequests, chats, reasoningOf, titleOf } from "./chats.js";
 import { formatPercent, t } from "./i18n.js";
 import { samplingFields } from "./sampling.js";
@@ -21,7 +21,11 @@ const RENDER_INTERVAL_MILLIS = 40;
 export function toApiMessages(messages) {
   return messages
     .filter(({ role, text }, index) => (role === "user" ? messages[index + 1]?.text !== "" : text))
-    .map((message) => ({ role: message.role, content: toApiContent(message) }));
+    .map((message) => ({
+      role: message.role,
+      content: toApiContent(message),
+      ...(message.thought && { reasoning_content: message.thought }),
+    }));
 }
 
 /** @param {Message} message */
@@ -204,6 +208,8 @@ export async function requestCompletion(id, model, sampling) {
           ...sampling,
           ...samplingFields(),
           ...servedByField(),
+          // Visitors who share an address would otherwise share a cache.
+          ...(!getApiKey() && { cache_salt: id }),
           stream: true,
           stream_options: { include_usage: true },
         }),
