@@ -538,6 +538,11 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return log.state().accounts().access().models().aliases();
     }
 
+    /** True if a publisher currently serves the model through this coordinator. */
+    public boolean isOffered(String modelId) {
+        return relay.publishers().isOffered(modelId);
+    }
+
     /** Returns the sources from which this coordinator can download a model now. */
     public List<String> sourcesOf(String modelId) {
         return relay.localSources(modelId, log.state(), liveness.snapshot().values());

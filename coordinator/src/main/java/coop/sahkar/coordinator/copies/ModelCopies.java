@@ -255,9 +255,13 @@ public final class ModelCopies implements AutoCloseable {
         return (copy != null && copy.hasFailed()) || (checkOriginals && !original.isCurrent());
     }
 
-    /** A model that is published again without its originals now comes from another place. */
+    /**
+     * A model that a publisher offers again without its originals now comes from another place. A
+     * replay of the log also publishes it again, but has no publisher.
+     */
     private void forgetStaleOriginals(ModelRecord model) {
         if (isRepublished(model)
+                && coordinator.isOffered(model.id())
                 && OriginalFiles.read(folder, model.id())
                         .filter(files -> !files.isCurrent())
                         .isPresent()) {

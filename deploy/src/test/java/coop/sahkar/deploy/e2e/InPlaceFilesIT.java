@@ -6,10 +6,14 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.coordinator.copies.ModelCopies;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.store.publish.OriginalFiles;
+import coop.sahkar.model.store.publish.PublishOptions;
+import coop.sahkar.model.store.publish.Publisher;
 import coop.sahkar.model.store.publish.StoredCopy;
 import coop.sahkar.proto.v1.ModelCopy;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -49,6 +53,15 @@ class InPlaceFilesIT {
                         copy -> copy.getComplete() && copy.getFile().equals(file.toString()));
     }
 
+    /** A restart applies earlier publications again, whose publishers have exited. */
+    private static void replayPublication(Pool pool) throws Exception {
+        PublishOptions options =
+                PublishOptions.local(List.of(pool.address()), TestDefaults.TIME)
+                        .withName("one")
+                        .withSources(List.of("sahkar://" + pool.address()), false);
+        Publisher.publish(Distribution.bundledModel(), options, ProgressListener.NONE).close();
+    }
+
     @Test
     void aDeletedFileIsReportedAndNotCopiedAndOneThatReturnsIsServed() throws Exception {
         Path file = Files.copy(Distribution.bundledModel(), drive.resolve("one.gguf"));
@@ -71,6 +84,12 @@ class InPlaceFilesIT {
                 assertThat(pool.asOperator(command).out().replaceAll("\\s+", " "))
                         .contains(moved + " is gone", "sahkar models rm one");
             }
+
+            replayPublication(pool);
+            await().until(
+                            () -> copy(pool),
+                            copy -> copy.getComplete() || !copy.getProblem().isEmpty());
+            assertThat(StoredCopy.list(scratch.resolve(StoredCopy.PARENT))).isEmpty();
 
             Files.copy(Distribution.bundledModel(), moved);
             awaitServedFrom(pool, moved);
