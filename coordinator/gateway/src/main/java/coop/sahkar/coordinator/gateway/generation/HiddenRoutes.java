@@ -52,8 +52,8 @@ public final class HiddenRoutes {
     }
 
     /**
-     * Restores the names in a hidden route; the repair fills in the addresses. A worker that is no
-     * longer registered keeps its alias, and the repair replaces it.
+     * Restores the names and registered addresses in a hidden route; the repair updates those of
+     * attached workers. A worker that is no longer registered keeps its alias, and is replaced.
      */
     static Ticket reveal(GatewayPool pool, Ticket ticket) {
         if (!ticket.head().endpoint().equals(ENDPOINT)) {
@@ -68,7 +68,7 @@ public final class HiddenRoutes {
                             WorkerRecord worker = byAlias.get(stage.workerId());
                             return worker == null
                                     ? stage
-                                    : new RouteStage(worker.id(), ENDPOINT, stage.span());
+                                    : new RouteStage(worker.id(), worker.endpoint(), stage.span());
                         })
                         .toList();
         return ticket.withRoute(ticket.epoch(), route);
