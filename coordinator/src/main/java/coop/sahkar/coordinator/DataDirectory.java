@@ -5,6 +5,7 @@ import coop.sahkar.base.datafolder.DamagedDataException;
 import coop.sahkar.base.datafolder.Identity;
 import coop.sahkar.base.files.FileTrees;
 import coop.sahkar.proto.files.DurableFiles;
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
@@ -52,6 +53,7 @@ final class DataDirectory implements AutoCloseable {
         try {
             DurableFiles.createDirectories(path);
             rejectForeignFiles(path);
+            PrivateFiles.restrict(path);
             FileChannel lockChannel =
                     FileChannel.open(
                             path.resolve(LOCK_FILE),

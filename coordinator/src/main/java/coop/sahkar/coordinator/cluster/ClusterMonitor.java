@@ -113,16 +113,19 @@ public final class ClusterMonitor implements AutoCloseable {
                         .ifPresentOrElse(
                                 refusal ->
                                         LOG.warn("{} was refused: {}", command, refusal.message()),
-                                () -> changes.forEach(ClusterMonitor::logSafeDefault));
+                                () -> logSafeDefaults(changes));
             }
         }
     }
 
-    private static void logSafeDefault(Command.Setting setting) {
-        LOG.info(
-                "the upgrade set {}={}, as in a new pool; 'sahkar policy set' changes it",
-                setting.name(),
-                setting.value());
+    private static void logSafeDefaults(List<Command.Setting> changes) {
+        if (!changes.isEmpty()) {
+            LOG.warn(
+                    "the upgrade set {}, as in a new pool; 'sahkar policy set' changes that",
+                    changes.stream()
+                            .map(setting -> setting.name() + "=" + setting.value())
+                            .collect(Collectors.joining(" and ")));
+        }
     }
 
     private void onRemoved() {

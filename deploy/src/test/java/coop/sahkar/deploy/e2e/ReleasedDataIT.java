@@ -562,6 +562,18 @@ class ReleasedDataIT {
         });
     }
 
+    @Test
+    void format16KeepsItsSafeDefaultsAndACoordinatorsOptions() throws IOException {
+        var _ = restore("16/backup");
+        assertThat(data().resolve("coordinator/options")).content().contains("visibility", "cors");
+
+        withLog((address, log) -> {
+            assertThat(log.state().policy().defaultMaxTokens()).isZero();
+            assertThat(runAsOperator(address, "record")).contains("safe defaults after an upgrade");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
     /** Format 3 predates the record and lockdowns. */
     @ParameterizedTest
     @CsvSource({"3/backup, false", "15/backup, true"})
@@ -595,6 +607,9 @@ class ReleasedDataIT {
     @Test
     void aRestoredPoolWithoutGuestsIsNotHeldAndItsFilesArePrivate() throws IOException {
         assertThat(restore("10/backup")).doesNotContain("sahkar lockdown off");
+        Path folder = data().resolve("coordinator");
+        assertThat(mode(folder)).isEqualTo("rwx------");
+        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxr-xr-x"));
         Path backup = Files.createFile(scratch.resolve("pool.backup"));
         Files.createFile(scratch.resolve("pool.backup.partial"));
         Path export = scratch.resolve("ledger.csv");
@@ -605,6 +620,7 @@ class ReleasedDataIT {
             runAsOperator(address, "ledger", "export", export.toString());
         });
 
+        assertThat(mode(folder)).as("a folder of an earlier release").isEqualTo("rwx------");
         assertThat(List.of(mode(backup), mode(export))).containsOnly("rw-------");
     }
 

@@ -5,6 +5,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.XdgFolders;
 import coop.sahkar.proto.files.DurableFiles;
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
@@ -34,11 +35,12 @@ public final class DataOptions {
         return base.resolve(subfolder).toAbsolutePath();
     }
 
-    /** Returns a subfolder, creating it if necessary. */
+    /** Returns a subfolder that only its owner can open, creating it if necessary. */
     public Path createFolder(String subfolder) {
         Path folder = path(subfolder);
         try {
-            return DurableFiles.createDirectories(folder);
+            PrivateFiles.restrict(DurableFiles.createDirectories(folder));
+            return folder;
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,

@@ -54,6 +54,7 @@ import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
 import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.PrivateFiles;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.CoordinatorFeature;
 import java.io.IOException;
@@ -658,6 +659,7 @@ public final class CoordinatorRunner {
     }
 
     private void startBackups(ResourceScope lifetime, Coordinator coordinator) {
+        PrivateFiles.restrict(data.path("backups"));
         if (!writesBackups()) {
             return;
         }
