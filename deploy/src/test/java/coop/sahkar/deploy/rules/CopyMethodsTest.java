@@ -9,6 +9,7 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.client.ExtendedOptions;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.deploy.lab.simulate.Scenario;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.model.architecture.Architecture;
@@ -106,6 +107,7 @@ class CopyMethodsTest {
                     entry(
                             "RandomModel",
                             _ -> RandomModel.small(Architecture.of("llama"), TensorType.F32, 1)),
+                    entry("Scenario", _ -> Scenario.small(1)),
                     entry(
                             "SigningKey",
                             random ->
