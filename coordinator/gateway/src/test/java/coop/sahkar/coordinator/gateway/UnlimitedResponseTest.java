@@ -93,13 +93,7 @@ class UnlimitedResponseTest {
         fixture.pool.exactTickets = false;
         int waits = 4;
         Caller.Streaming looping = hold(TIME_SLICE_TOKENS - waits);
-        head.setScript((request, call) -> {
-            if (request.getCommittedCount() == 0) {
-                ScriptedHead.replying("fine").play(request, call);
-            } else {
-                loop(request, call);
-            }
-        });
+        head.setScript(this::loopOnlyIfResumed);
         CompletableFuture<Caller.Reply> waiting = caller.chatAsync(STREAM);
         await().until(() -> fixture.gateway.waiting() == 1);
         for (int token = TIME_SLICE_TOKENS - waits; token < TIME_SLICE_TOKENS; token++) {
@@ -117,6 +111,36 @@ class UnlimitedResponseTest {
         assertThat(head.requests)
                 .extracting(RunRequest::getCommittedCount)
                 .containsExactly(0, 0, TIME_SLICE_TOKENS);
+    }
+
+    @Test
+    void aLoopingResponseGivesWayToItsOwnAccountAndTakesNoPlaceInItsQueue() {
+        fixture.pool.set("tiers.anonymous.concurrent_sessions", 1);
+        fixture.pool.maxWaiting = 1;
+        fixture.pool.exactTickets = false;
+        Caller.Streaming looping = hold(TIME_SLICE_TOKENS);
+        head.setScript((_, _) -> {});
+        CompletableFuture<Caller.Reply> second = caller.chatAsync(STREAM);
+        fixture.advanceUntil(0, () -> head.calls.size() == 2);
+        CompletableFuture<Caller.Reply> third = caller.chatAsync(STREAM);
+        await().until(() ->
+                caller.get("/metrics").body().contains("sahkar_generations_throttled 2.0"));
+
+        head.setScript(this::loopOnlyIfResumed);
+        loopOnlyIfResumed(head.requests.getLast(), head.calls.getLast());
+
+        assertThat(Caller.result(second).body()).contains("fine");
+        assertThat(complete(third).body()).contains("fine");
+        looping.allLines();
+        assertThat(looping.count("\"x\"")).isEqualTo(CONTEXT - ScriptedHead.PROMPT_TOKENS);
+    }
+
+    private void loopOnlyIfResumed(RunRequest request, ScriptedHead.Call call) {
+        if (request.getCommittedCount() == 0) {
+            ScriptedHead.replying("fine").play(request, call);
+        } else {
+            loop(request, call);
+        }
     }
 
     /** Generates until the ticket ends, as a model that never stops does. */

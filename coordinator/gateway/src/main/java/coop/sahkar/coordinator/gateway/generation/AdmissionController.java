@@ -28,7 +28,6 @@ import java.util.TreeSet;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -220,37 +219,28 @@ public final class AdmissionController {
 
     /** Queues a preempted generation ahead of the others of its account. It never times out. */
     void awaitCapacity(Applicant applicant, RouteQuery request) {
-        pause(
-                applicant,
-                request,
-                entry -> {
-                    admit(entry);
-                    queue.addFirst(entry.waiter());
-                });
-    }
-
-    /** Frees a generation's place, and queues it like a new request. It never times out. */
-    void yieldToOthers(Applicant applicant, RouteQuery request) {
-        pause(
-                applicant,
-                request,
-                entry -> {
-                    dismiss(applicant);
-                    queue.add(entry.waiter());
-                });
-    }
-
-    private void pause(Applicant applicant, RouteQuery request, Consumer<Entry> enqueue) {
         synchronized (this) {
             Entry previous = admitted.get(applicant);
             if (previous != null && !closed) {
-                enqueue.accept(
+                Entry entry =
                         new Entry(
-                                applicant,
-                                previous.flow(),
-                                request,
-                                clockMillis.getAsLong(),
-                                true));
+                                applicant, previous.flow(), request, clockMillis.getAsLong(), true);
+                admit(entry);
+                queue.addFirst(entry.waiter());
+                schedulePoll();
+                return;
+            }
+        }
+        applicant.onRouted(new RouteResult.NoRoute(Problems.coordinatorStopping()));
+    }
+
+    /** Queues a generation that has given up its place, behind the others. It never times out. */
+    void enqueuePaused(Applicant applicant, Flow flow, RouteQuery request) {
+        synchronized (this) {
+            if (!closed) {
+                queue.add(
+                        new Entry(applicant, flow, request, clockMillis.getAsLong(), true)
+                                .waiter());
                 schedulePoll();
                 return;
             }
@@ -275,22 +265,15 @@ public final class AdmissionController {
         }
     }
 
-    /** Returns false if the applicant was not admitted. */
-    private boolean dismiss(Applicant applicant) {
-        Entry entry = admitted.remove(applicant);
-        if (entry != null) {
-            admittedAccounts.remove(entry.flow().account());
-            admittedGuests -= entry.flow().guest() ? 1 : 0;
-        }
-        return entry != null;
-    }
-
     /** Removes an applicant that has finished or given up, and admits waiting ones. */
     void release(Applicant applicant) {
         List<Reply> replies = new ArrayList<>();
         synchronized (this) {
             queue.removeIf(waiter -> waiter.item().applicant().equals(applicant));
-            if (dismiss(applicant)) {
+            Entry released = admitted.remove(applicant);
+            if (released != null) {
+                admittedAccounts.remove(released.flow().account());
+                admittedGuests -= released.flow().guest() ? 1 : 0;
                 admitWaiting(replies);
             }
         }

@@ -35,7 +35,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Queues the runs that exceed their account's concurrency limit. Each account has its own bounded
  * queue, so its backlog takes no place in the {@link AdmissionController}'s, which comes next.
- * There is no timeout, because a run waits only for runs of its own account.
+ * There is no timeout, because a run waits only for runs of its own account. Those are notified,
+ * and may give way.
  *
  * <p>A generation needs one of its tier's slots, which the {@link AccountLimiter} counts for the
  * whole pool. Slots are requested when one is released here, and also periodically, because other
@@ -61,6 +62,13 @@ public final class ConcurrencyLimiter {
 
     private record Owner(String account, boolean embeddings) {}
 
+    /**
+     * A run's callbacks.
+     *
+     * @param onOthersWaiting runs periodically while the run has a slot for which others wait
+     */
+    record Holder(Runnable onGranted, Consumer<Problem> onRefused, Runnable onOthersWaiting) {}
+
     /** The generations, or the embeddings, of one account at this coordinator. */
     private static final class Backlog {
         private final AdmissionQueue<Slot> queue = new AdmissionQueue<>(_ -> 1);
@@ -83,21 +91,23 @@ public final class ConcurrencyLimiter {
         private final Caller caller;
         private final Tier tier;
         private final QuotaRequest quota;
-        private final Runnable onGranted;
-        private final Consumer<Problem> onRefused;
+        private final Holder holder;
+
+        /** Whether its response has begun, so that a full queue must not reject it. */
+        private final boolean resumes;
+
         private CompletableFuture<?> renewal = CompletableFuture.completedFuture(null);
         private long renewedMillis;
         private volatile int queuePosition;
 
-        private Slot(
-                Caller caller, Workload workload, Runnable onGranted, Consumer<Problem> onRefused) {
+        private Slot(Caller caller, Workload workload, Holder holder, boolean resumes) {
             this.owner = new Owner(caller.account(), workload == Workload.EMBEDDING);
             this.caller = caller;
             this.tier = caller.tier();
             this.quota =
                     QuotaRequest.forSlot(UUID.randomUUID().toString(), caller.account(), workload);
-            this.onGranted = onGranted;
-            this.onRefused = onRefused;
+            this.holder = holder;
+            this.resumes = resumes;
         }
 
         /** Returns the 1-based position of a generation at the last poll; 0 if not queued. */
@@ -112,6 +122,12 @@ public final class ConcurrencyLimiter {
             }
         }
 
+        /** Frees the slot, and asks for another one after the runs that wait now. */
+        Slot requeue(Holder resumed) {
+            release();
+            return acquire(new Slot(caller, quota.workload(), resumed, true));
+        }
+
         private boolean isLimited() {
             return owner.embeddings() || tier.concurrentSessions() > 0;
         }
@@ -123,16 +139,18 @@ public final class ConcurrencyLimiter {
     }
 
     /**
-     * Asks for a slot; one of the callbacks runs, immediately or later. The caller must release the
-     * result when its run ends.
+     * Asks for a slot, which is granted or refused immediately or later. The caller must release
+     * the result when its run ends.
      */
-    Slot acquire(
-            Caller caller, Workload workload, Runnable onGranted, Consumer<Problem> onRefused) {
-        Slot slot = new Slot(caller, workload, onGranted, onRefused);
+    Slot acquire(Caller caller, Workload workload, Holder holder) {
+        return acquire(new Slot(caller, workload, holder, false));
+    }
+
+    private Slot acquire(Slot slot) {
         if (slot.isLimited()) {
-            syncContext.execute(() -> enqueue(slot, Flow.of(caller, workload)));
+            syncContext.execute(() -> enqueue(slot, Flow.of(slot.caller, slot.quota.workload())));
         } else {
-            onGranted.run();
+            slot.holder.onGranted().run();
         }
         return slot;
     }
@@ -154,7 +172,7 @@ public final class ConcurrencyLimiter {
 
     private void enqueue(Slot slot, Flow flow) {
         if (closed) {
-            slot.onRefused.accept(Problems.coordinatorStopping());
+            slot.holder.onRefused().accept(Problems.coordinatorStopping());
             return;
         }
         Backlog backlog = backlogs.computeIfAbsent(slot.owner, _ -> new Backlog());
@@ -227,7 +245,7 @@ public final class ConcurrencyLimiter {
                 dequeue(backlog, slot);
                 backlog.held.add(slot);
                 slot.renewedMillis = now();
-                slot.onGranted.run();
+                slot.holder.onGranted().run();
             }
             case LimitDecision.Refused refused when refused.limit() == Limit.TOKENS_PER_DAY ->
                     refuse(backlog, slot, LimitProblems.rateLimited(pool, slot.caller, refused));
@@ -248,7 +266,8 @@ public final class ConcurrencyLimiter {
                 embeddings ? GatewayLimits.MAX_WAITING_EMBEDDINGS : pool.maxWaitingGenerations();
         List<Slot> lane =
                 backlog.waiting.stream()
-                        .filter(slot -> slot.quota.workload() == blocked.quota.workload())
+                        .filter(slot ->
+                                !slot.resumes && slot.quota.workload() == blocked.quota.workload())
                         .toList();
         int overflow =
                 Math.max(
@@ -271,7 +290,7 @@ public final class ConcurrencyLimiter {
 
     private void refuse(Backlog backlog, Slot slot, Problem problem) {
         dequeue(backlog, slot);
-        slot.onRefused.accept(problem);
+        slot.holder.onRefused().accept(problem);
     }
 
     private void dequeue(Backlog backlog, Slot slot) {
@@ -307,6 +326,9 @@ public final class ConcurrencyLimiter {
                 backlog.held.forEach(this::renewIfDue);
                 for (Slot slot : backlog.waiting) {
                     slot.queuePosition = backlog.queue.position(w -> w.item().equals(slot));
+                }
+                if (!backlog.waiting.isEmpty()) {
+                    backlog.held.forEach(slot -> slot.holder.onOthersWaiting().run());
                 }
                 startPass(backlog);
             }

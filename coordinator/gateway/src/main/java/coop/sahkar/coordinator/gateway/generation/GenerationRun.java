@@ -37,6 +37,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -122,8 +123,19 @@ public final class GenerationRun implements AdmissionController.Applicant {
             scheduleTick(now());
             slot =
                     runner.concurrency()
-                            .acquire(caller, workload, () -> submit(new Event.Start()), this::fail);
+                            .acquire(
+                                    caller,
+                                    workload,
+                                    holder(() -> submit(new Event.Start()), this::fail));
         });
+    }
+
+    /** Only a response without a limit gives way to the other requests of its own account. */
+    private ConcurrencyLimiter.Holder holder(Runnable onGranted, Consumer<Problem> onRefused) {
+        return new ConcurrencyLimiter.Holder(
+                onGranted,
+                onRefused,
+                request.getMaxTokens() == 0 ? this::onOthersWaiting : () -> {});
     }
 
     /** Returns the 1-based position in the account's queue; 0 if not queued there. Thread-safe. */
@@ -257,10 +269,7 @@ public final class GenerationRun implements AdmissionController.Applicant {
                 interrupted |= firstTokenMillis != NEVER;
                 admission.awaitCapacity(this, runner.standbys().applyTo(query));
             }
-            case RoutingAction.Yield(var query) -> {
-                interrupted = true;
-                admission.yieldToOthers(this, runner.standbys().applyTo(query));
-            }
+            case RoutingAction.Yield(var query) -> giveWay(query);
             case RoutingAction.Select(var query) ->
                     handle(
                             new Event.Routed(
@@ -277,6 +286,33 @@ public final class GenerationRun implements AdmissionController.Applicant {
                                 .thenAccept(positions -> submit(new Event.Measured(positions)));
             }
             case RoutingAction.Release(var ticket) -> pool.routes().release(ticket);
+        }
+    }
+
+    /** Frees the run's places, and passes its account's queue and the admission queue again. */
+    private void giveWay(RouteQuery query) {
+        interrupted = true;
+        runner.admission().release(this);
+        Runnable resume =
+                () -> {
+                    if (machine.state() != GenerationStateMachine.State.DONE) {
+                        runner.admission()
+                                .enqueuePaused(
+                                        this,
+                                        Flow.of(caller, workload),
+                                        runner.standbys().applyTo(query));
+                    }
+                };
+        slot =
+                Objects.requireNonNull(slot)
+                        .requeue(holder(() -> syncContext.execute(resume), this::onResumeRefused));
+    }
+
+    private void onResumeRefused(Problem problem) {
+        if (problem.kind() == Problem.Kind.RATE_LIMITED) {
+            finishAtQuota();
+        } else {
+            fail(problem);
         }
     }
 

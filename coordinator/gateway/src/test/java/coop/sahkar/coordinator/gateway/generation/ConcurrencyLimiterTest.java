@@ -36,6 +36,11 @@ class ConcurrencyLimiterTest {
             ConcurrencyLimiter limiter, String account, Role role, List<String> refused) {
         Caller caller =
                 new Caller(account, account, true, role, Tier.unlimited(AccessPolicy.MEMBER));
-        var _ = limiter.acquire(caller, Workload.EMBEDDING, () -> {}, _ -> refused.add(account));
+        var _ =
+                limiter.acquire(
+                        caller,
+                        Workload.EMBEDDING,
+                        new ConcurrencyLimiter.Holder(
+                                () -> {}, _ -> refused.add(account), () -> {}));
     }
 }
