@@ -119,7 +119,7 @@ public record MarkedText(String text, List<Mention> mentions) {
     }
 
     /** Returns a copy in which each worker's own report is edited. */
-    public MarkedText withReports(UnaryOperator<String> edit) {
+    public MarkedText mapReports(UnaryOperator<String> edit) {
         return replace(UnaryOperator.identity(), edit);
     }
 

@@ -114,7 +114,7 @@ public final class Controls {
     }
 
     /**
-     * Returns a sentence for each entry of the two lists of models that matches none of the pool's.
+     * Returns a message for each entry of the two lists of models that matches none of the pool's.
      *
      * @param modelIds the pool's models; empty if they are unknown
      */

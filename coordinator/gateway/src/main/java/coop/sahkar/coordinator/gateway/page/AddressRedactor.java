@@ -51,7 +51,7 @@ public final class AddressRedactor {
 
     /** Redacts the workers' reports in a message. */
     public static MarkedText redact(MarkedText text) {
-        return text.withReports(AddressRedactor::redact);
+        return text.mapReports(AddressRedactor::redact);
     }
 
     public static ModelStatus redact(ModelStatus model) {

@@ -23,7 +23,7 @@ import javax.crypto.spec.GCMParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * Encrypts the options that may hold credentials, for backups. Other coordinators and whoever has a
+ * Encrypts the options that may hold credentials, for backups. Other coordinators and anyone with a
  * backup can then neither read them nor plant a backup command. The key is in the {@code tls}
  * folder, which a move copies anyway, or in the data folder of a pool without TLS.
  */
