@@ -29,7 +29,6 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Starts the public record, writes its ledger postings and seals it; a pure part of {@link
@@ -174,8 +173,8 @@ public final class RecordRules {
     }
 
     private static long daysSincePosting(PoolState state, long nowMillis) {
-        return TimeUnit.MILLISECONDS.toDays(nowMillis)
-                - TimeUnit.MILLISECONDS.toDays(state.governance().posted().atMillis());
+        return Duration.ofMillis(nowMillis).toDays()
+                - Duration.ofMillis(state.governance().posted().atMillis()).toDays();
     }
 
     private static PoolState withPostedAt(PoolState state, long atMillis) {
