@@ -1,5 +1,6 @@
 package coop.sahkar.proto;
 
+import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.v1.ChatTool;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.ArrayList;

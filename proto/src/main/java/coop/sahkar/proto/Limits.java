@@ -140,7 +140,7 @@ public final class Limits {
     /** Rules of that grammar; a tool takes about two for each parameter. */
     public static final int MAX_TOOLS_GRAMMAR_RULES = 16 * 1024;
 
-    /** The sum of all repetition counts in a grammar, which llama.cpp expands into rules. */
+    /** The sum of all repetition counts in a grammar. */
     public static final int MAX_GRAMMAR_TOTAL_REPEATS = 4 * 1024 * 1024;
 
     /** The nesting depth of groups in a grammar rule. */

@@ -198,7 +198,7 @@ public final class ApiKeyAuthenticator {
     }
 
     /** Returns the address, or the /64 prefix of an IPv6 address. */
-    static String network(InetAddress address) {
+    public static String network(InetAddress address) {
         return HalfOpen.network(address).getHostAddress();
     }
 }

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.accounts;
 
+import com.google.common.math.IntMath;
+import coop.sahkar.proto.Problem;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.function.LongSupplier;
@@ -33,6 +35,11 @@ public final class AttemptLimiter {
         public int retryAfterMillis() {
             return retryAfterMillis;
         }
+
+        public Problem problem() {
+            return new Problem(
+                    Problem.Kind.RATE_LIMITED, String.valueOf(getMessage()), "", retryAfterMillis);
+        }
     }
 
     /**
@@ -59,13 +66,21 @@ public final class AttemptLimiter {
     /** Counts an attempt, or throws {@link LimitedException} if none is left. */
     public synchronized void acquire(String key) {
         check(key);
+        add(key, 1);
+    }
+
+    /** Counts attempts that have been made, even beyond the limit. */
+    public synchronized void add(String key, int attempts) {
         long now = clockMillis.getAsLong();
         Window window = windows.get(key);
         if (window != null && now < window.endMillis()) {
-            windows.put(key, new Window(window.endMillis(), window.attempts() + 1));
+            windows.put(
+                    key,
+                    new Window(
+                            window.endMillis(), IntMath.saturatedAdd(window.attempts(), attempts)));
             return;
         }
-        windows.putLast(key, new Window(now + windowMillis, 1));
+        windows.putLast(key, new Window(now + windowMillis, attempts));
         if (windows.size() > MAX_WINDOWS) {
             windows.pollFirstEntry();
         }

@@ -7,7 +7,7 @@ import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.ToolCall;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
-import coop.sahkar.proto.Grammar;
+import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.testing.SeededTest;
 import java.io.IOException;
 import java.net.URL;

@@ -17,6 +17,7 @@ import coop.sahkar.worker.llama.kv.StateParts;
 import coop.sahkar.worker.llama.kv.StateSnapshots;
 import coop.sahkar.worker.llama.sampling.Candidates;
 import coop.sahkar.worker.llama.sampling.LlamaSampler;
+import coop.sahkar.worker.llama.sampling.TokenTexts;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.Contention;
 import coop.sahkar.worker.stage.DiskCopy;
@@ -80,6 +81,7 @@ public final class LlamaStage implements Stage {
     private final SlidingWindow window;
     private final KvSerializer serializer;
     private final @Nullable Candidates candidates;
+    private final TokenTexts tokenTexts;
 
     /** Null unless the model is hybrid. */
     private final @Nullable RecurrentCheckpoints checkpoints;
@@ -147,6 +149,11 @@ public final class LlamaStage implements Stage {
         batch = new Batch(shape, span.isHead() || injector.isActive(), output, arena);
         rowValidator = new RowValidator(shape, model.maxPositions(), model.inputWidth());
         candidates = tail ? new Candidates(vocabulary, arena) : null;
+        tokenTexts =
+                new TokenTexts(
+                        vocabulary,
+                        token -> model.vocabulary().pieceWithSpecial(token),
+                        token -> model.vocabulary().isEndOfGeneration(token));
         images = new ImageSpans[options.maxSequences()];
         Arrays.fill(images, ImageSpans.NONE);
         mtp = tail ? MtpDrafter.open(model, context, options, attention, arena) : null;
@@ -840,13 +847,7 @@ public final class LlamaStage implements Stage {
         if (candidates == null) {
             throw new IllegalStateException("only the tail samples");
         }
-        return new LlamaSampler(
-                library.samplers(),
-                candidates,
-                model.vocabulary().handle(),
-                model.vocabulary()::pieceWithSpecial,
-                model.vocabulary()::isEndOfGeneration,
-                sampling);
+        return new LlamaSampler(library.samplers(), candidates, tokenTexts, sampling);
     }
 
     private void requireSequence(int sequence) {

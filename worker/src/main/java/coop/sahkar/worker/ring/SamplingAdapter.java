@@ -1,10 +1,10 @@
 package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.ExtendedSampling;
-import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
+import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.v1.DeferredGrammarMessage;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.ReasoningLimitMessage;

@@ -34,6 +34,7 @@ import java.nio.ByteOrder;
 import java.util.Base64;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -149,18 +150,19 @@ final class EmbeddingService extends JsonService {
         EmbeddingRequest request =
                 withKeepAlive(EmbeddingRequest.read(fields, model, requestId), fields);
         InputLimits limits = InputLimits.read(fields, ollama);
-        Function<List<GenerateRequest>, HttpResponse> embed =
-                texts ->
-                        inference.startEmbeddings(
-                                texts, request.extractor(), caller, formatResult, formatError);
-        if (inference.runner().models().isEncoder(model)) {
-            return embed.apply(request.forEncoder(limits).texts());
-        }
-        return limits.truncate()
-                ? HttpResponse.of(
-                        fitter.truncateInputs(request.texts(), limits.maxTokens(), caller)
-                                .thenApply(embed))
-                : embed.apply(request.texts());
+        boolean encoder = inference.runner().models().isEncoder(model);
+        List<GenerateRequest> texts =
+                encoder ? request.forEncoder(limits).texts() : request.texts();
+        return inference.startEmbeddings(
+                texts,
+                () ->
+                        limits.truncate() && !encoder
+                                ? fitter.truncateInputs(texts, limits.maxTokens(), caller)
+                                : CompletableFuture.completedFuture(texts),
+                request.extractor(),
+                caller,
+                formatResult,
+                formatError);
     }
 
     private String model(JsonFields fields) {

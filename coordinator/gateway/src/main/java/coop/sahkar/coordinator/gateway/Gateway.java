@@ -61,6 +61,7 @@ import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.HttpErrorHandler;
 import coop.sahkar.coordinator.gateway.http.InFlightRequests;
+import coop.sahkar.coordinator.gateway.http.RefusedBodies;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
@@ -375,6 +376,7 @@ public final class Gateway implements AutoCloseable {
                 .http2MaxHeaderListSize(GatewayLimits.MAX_HEADER_BYTES)
                 .http2MaxStreamsPerConnection(GatewayLimits.MAX_STREAMS_PER_CONNECTION)
                 .gracefulShutdownTimeoutMillis(0, 0)
+                .decorator(new RefusedBodies(time)::serve)
                 .decorator(new RequestMemory(Runtime.getRuntime().maxMemory())::serve);
     }
 
@@ -441,7 +443,7 @@ public final class Gateway implements AutoCloseable {
         mount(
                 builder,
                 "/v1/chat/completions/input_tokens",
-                new TokenCountService(inference, heads, chats::requestToCount, ""));
+                new TokenCountService(inference, heads, chats::read, ""));
         mount(
                 builder,
                 "/v1/completions",
@@ -453,17 +455,14 @@ public final class Gateway implements AutoCloseable {
                 "/v1/responses/input_tokens",
                 responses.atOwner(
                         new TokenCountService(
-                                inference,
-                                heads,
-                                responses::requestToCount,
-                                "response.input_tokens")));
+                                inference, heads, responses::read, "response.input_tokens")));
         mount(builder, "/v1/responses/{id}", responses::serveStored);
         AnthropicService messages = new AnthropicService(inference);
         mount(builder, "/v1/messages", messages);
         mount(
                 builder,
                 "/v1/messages/count_tokens",
-                new TokenCountService(inference, heads, messages::requestToCount, ""));
+                new TokenCountService(inference, heads, messages::read, ""));
     }
 
     /** Mounts the routes for accounts, governance and operators. */

@@ -20,7 +20,6 @@ import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
-import coop.sahkar.coordinator.gateway.request.AliasSelector;
 import coop.sahkar.coordinator.gateway.request.GrpcResponseFormat;
 import coop.sahkar.coordinator.gateway.request.ToolCallHistory;
 import coop.sahkar.coordinator.limits.Workload;
@@ -34,6 +33,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.Heartbeat;
 import coop.sahkar.proto.v1.RestrictedGenerationGrpc;
+import coop.sahkar.proto.v1.TokenizeReply;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import io.grpc.BindableService;
 import io.grpc.Deadline;
@@ -41,10 +41,12 @@ import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.security.SecureRandom;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -63,7 +65,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final RateLimiter rateLimiter;
     private final TokenizerClient heads;
     private final ChatImages images;
-    private final AliasSelector aliases;
+    private final CompletionDispatcher dispatcher;
     private final RetrievalCalls retrieval;
     private final RecentResponses responses;
 
@@ -75,7 +77,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             CompletionDispatcher dispatcher) {
         this.images = images;
         this.responses = dispatcher.responses();
-        this.aliases = dispatcher.aliases();
+        this.dispatcher = dispatcher;
         this.retrieval = new RetrievalCalls(dispatcher);
         this.runner = runner;
         this.metrics = metrics;
@@ -125,7 +127,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         switch (restrictCaller(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
             case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
-                    resolveAndStart(completed, caller, deadline(context), listener);
+                    start(completed, caller, context, listener);
         }
     }
 
@@ -184,33 +186,54 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                 : request;
     }
 
-    private void resolveAndStart(
-            GenerateRequest request,
+    /** Follows the order of {@link CompletionDispatcher#start}. */
+    private void start(
+            GenerateRequest sent,
             Caller caller,
-            @Nullable Deadline deadline,
+            ServiceRequestContext context,
             StreamListener listener) {
-        try {
-            var _ =
-                    prepare(
-                                    ServiceRequestContext.current(),
-                                    GrpcResponseFormat.withGrammar(
+        Deadline deadline = deadline(context);
+        Function<Permit, CompletableFuture<Void>> steps =
+                permit ->
+                        prepare(
+                                        context,
+                                        GrpcResponseFormat.withGrammar(
+                                                sent, () -> runner.hasBaseLimits(sent.getModel())),
+                                        caller)
+                                .thenAccept(request -> {
+                                    rateLimiter.begin(
+                                            permit,
+                                            caller,
+                                            dispatcher.demand(request, List.of(), 1, caller));
+                                    runner.start(
                                             request,
-                                            () -> runner.hasBaseLimits(request.getModel())),
-                                    caller)
-                            .thenAccept(decoded -> start(decoded, caller, deadline, listener))
-                            .exceptionally(thrown -> {
-                                listener.refuse(problem(thrown));
-                                return null;
-                            });
-        } catch (InvalidRequestException refused) {
-            listener.refuse(refused.problem());
-        }
+                                            caller,
+                                            Workload.INTERACTIVE,
+                                            deadline,
+                                            metrics.measured(
+                                                    request,
+                                                    permit.metered(
+                                                            responses.track(
+                                                                    caller,
+                                                                    request.getRequestId(),
+                                                                    listener))));
+                                });
+        var _ =
+                rateLimiter
+                        .acquire(caller, dispatcher.demand(sent, List.of(), 1, caller))
+                        .thenCompose(decision -> decision.proceed(steps))
+                        .exceptionally(thrown -> {
+                            listener.refuse(problem(thrown));
+                            return null;
+                        });
     }
 
     /** Selects an alias's model, and decodes the images for it. */
     private CompletableFuture<GenerateRequest> prepare(
             ServiceRequestContext context, GenerateRequest request, Caller caller) {
-        return aliases.select(request, caller)
+        return dispatcher
+                .aliases()
+                .select(request, caller)
                 .thenCompose(selected -> withPixels(context, selected));
     }
 
@@ -230,35 +253,6 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         return Problems.gatewayFailed();
     }
 
-    private void start(
-            GenerateRequest request,
-            Caller caller,
-            @Nullable Deadline deadline,
-            StreamListener listener) {
-        var _ =
-                rateLimiter
-                        .acquire(caller, request, 1, runner.cachedShare(caller, request))
-                        .thenAccept(admission -> {
-                            switch (admission) {
-                                case RateLimiter.Decision.Rejected(Problem problem, var _) ->
-                                        listener.refuse(problem);
-                                case RateLimiter.Decision.Granted(Permit permit, var _) ->
-                                        runner.start(
-                                                request,
-                                                caller,
-                                                Workload.INTERACTIVE,
-                                                deadline,
-                                                metrics.measured(
-                                                        request,
-                                                        permit.metered(
-                                                                responses.track(
-                                                                        caller,
-                                                                        request.getRequestId(),
-                                                                        listener))));
-                            }
-                        });
-    }
-
     @Override
     public void countTokens(GenerateRequest request, StreamObserver<CountTokensReply> observer) {
         switch (restrictCaller(request)) {
@@ -270,7 +264,12 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                         rateLimiter
                                 .acquireWithoutSession(caller)
                                 .thenCompose(admission ->
-                                        count(context, withPairedCalls(request), caller, admission))
+                                        admission.proceed(permit ->
+                                                count(
+                                                        context,
+                                                        withPairedCalls(request),
+                                                        caller,
+                                                        permit)))
                                 .exceptionally(thrown -> countFailure(problem(thrown)))
                                 .thenAccept(reply -> respond(observer, reply));
             }
@@ -278,26 +277,24 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     }
 
     private CompletableFuture<CountTokensReply> count(
-            ServiceRequestContext context,
-            GenerateRequest request,
-            Caller caller,
-            RateLimiter.Decision admission) {
-        Problem problem =
-                admission instanceof RateLimiter.Decision.Rejected(Problem limited, var _)
-                        ? limited
-                        : RequestRules.check(RequestRules.withSamplingDefaults(request, 1));
+            ServiceRequestContext context, GenerateRequest request, Caller caller, Permit permit) {
+        Problem problem = RequestRules.check(RequestRules.withSamplingDefaults(request, 1));
         if (problem != null) {
-            return CompletableFuture.completedFuture(countFailure(problem));
+            throw new InvalidRequestException(problem);
         }
-        return prepare(context, request, caller).thenCompose(decoded -> count(decoded, caller));
+        return prepare(context, request, caller)
+                .thenCompose(decoded -> tokenize(decoded, caller))
+                .thenApply(permit::settleTokenized)
+                .thenApply(reply ->
+                        CountTokensReply.newBuilder().setTokens(reply.getTokensCount()).build());
     }
 
-    private CompletableFuture<CountTokensReply> count(GenerateRequest request, Caller caller) {
+    private CompletableFuture<TokenizeReply> tokenize(GenerateRequest request, Caller caller) {
         TokenizeRequest.Builder tokenize = TokenizeRequest.newBuilder();
         if (request.hasTokens()) {
             return CompletableFuture.completedFuture(
-                    CountTokensReply.newBuilder()
-                            .setTokens(request.getTokens().getTokensCount())
+                    TokenizeReply.newBuilder()
+                            .addAllTokens(request.getTokens().getTokensList())
                             .build());
         }
         if (request.hasChat()) {
@@ -305,15 +302,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         } else {
             tokenize.setText(request.getPrompt()).setAddSpecial(true);
         }
-        return heads.tokenize(request.getModel(), caller, tokenize)
-                .thenApply(reply ->
-                        reply.hasProblem()
-                                ? CountTokensReply.newBuilder()
-                                        .setProblem(reply.getProblem())
-                                        .build()
-                                : CountTokensReply.newBuilder()
-                                        .setTokens(reply.getTokensCount())
-                                        .build());
+        return heads.tokenize(request.getModel(), caller, tokenize);
     }
 
     static CountTokensReply countFailure(Problem problem) {

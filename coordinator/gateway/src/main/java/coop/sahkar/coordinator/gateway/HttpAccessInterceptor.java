@@ -102,8 +102,10 @@ record HttpAccessInterceptor(Requesters requesters, Forwarder forwarder)
             HttpRequest request)
             throws Exception {
         if (isGrpc(context.config())) {
-            // GrpcAccessInterceptor follows, on the coordinator that runs the call.
-            if (operation.location() != Location.LOCAL) {
+            // GrpcAccessInterceptor follows, but forwarding and memory shares need the caller
+            // first.
+            if (operation.location() != Location.LOCAL
+                    || operation.permission() == Permission.USER) {
                 var _ = requesters.identifyGrpc(context);
             }
             return forwarder.serve(operation.location(), delegate, context, request);

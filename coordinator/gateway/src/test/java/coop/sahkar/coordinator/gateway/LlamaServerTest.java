@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.gateway.grammar.GrammarValidator;
+import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.List;
@@ -142,7 +142,7 @@ class LlamaServerTest {
     void grammarWithAllRulesDefinedIsValid() {
         String grammar =
                 "root ::= (a-1 | \"x (\" [^\\]a(]){1,3} .\n  a-1 ::= <[12]> | \"\\\"b\" | root?\n";
-        assertThat(GrammarValidator.findError(grammar)).isEmpty();
+        assertThat(Grammar.parse(grammar, Grammar.ROOT, _ -> 0).parts()).isNotEmpty();
     }
 
     @ParameterizedTest

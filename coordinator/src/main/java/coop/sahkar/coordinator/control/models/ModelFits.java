@@ -56,10 +56,15 @@ public final class ModelFits implements AutoCloseable {
     /** Latencies and schedules change without a new planner input. */
     private static final long MAX_AGE_MILLIS = 60_000;
 
-    /** Up to this many workers, the list is made again whenever the pool has changed. */
+    /**
+     * Up to this many workers, the list is made again whenever its workers or models have changed.
+     */
     private static final int MAX_WORKERS_ALWAYS_FRESH = 64;
 
-    /** A larger pool changes all the time, so its list is kept for this multiple of its cost. */
+    /**
+     * Speeds and latencies change all the time, as does a larger pool, so the list is otherwise
+     * kept for this multiple of its cost.
+     */
     private static final int REUSE_FACTOR = 10;
 
     private static final int MAX_UNAVAILABLE = 8;
@@ -203,9 +208,33 @@ public final class ModelFits implements AutoCloseable {
                 last.input()
                         .filter(planned -> planned.workers().size() > MAX_WORKERS_ALWAYS_FRESH)
                         .isEmpty();
-        boolean changed =
-                !last.input().equals(input.get()) || !last.policy().equals(pool.state().policy());
-        return (changed || age > MAX_AGE_MILLIS) && (small || age > REUSE_FACTOR * cost);
+        Optional<PlanInput> current = input.get();
+        boolean samePolicy = last.policy().equals(pool.state().policy());
+        if (small
+                && !(samePolicy
+                        && last.input()
+                                .map(ModelFits::outline)
+                                .equals(current.map(ModelFits::outline)))) {
+            return true;
+        }
+        boolean changed = !samePolicy || !last.input().equals(current);
+        return (changed || age > MAX_AGE_MILLIS) && age > REUSE_FACTOR * cost;
+    }
+
+    /** Returns the part of an input that does not follow from measurements. */
+    private static List<Object> outline(PlanInput planned) {
+        return List.of(
+                planned.current(),
+                planned.models().stream().map(PlanModel::id).toList(),
+                planned.workers().stream()
+                        .map(worker ->
+                                List.of(
+                                        worker.id(),
+                                        worker.memoryBytes(),
+                                        worker.gpus(),
+                                        worker.traits(),
+                                        worker.serving()))
+                        .toList());
     }
 
     private <T> CompletableFuture<T> submit(Supplier<T> task) {

@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine.batch;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.grammar.GrammarException;
 import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.engine.session.BatchSlice;
 import coop.sahkar.worker.engine.session.StageSession;
@@ -131,6 +132,9 @@ public final class BatchOutputReader {
 
     /** Converts a compute or sampling failure to the problem reported to the head. */
     public static Problem toProblem(StageSession session, int first, int end, Exception cause) {
+        if (cause instanceof GrammarException) {
+            return Problem.inField("response_format", "The grammar " + cause.getMessage() + ".");
+        }
         String message =
                 "Worker %s could not compute positions %d to %d: %s"
                         .formatted(session.self().workerId(), first, end, cause.getMessage());

@@ -23,7 +23,6 @@ public final class SamplerBindings {
     private final MethodHandle dynamicTemperature;
     private final MethodHandle topNSigma;
     private final MethodHandle xtc;
-    private final MethodHandle grammar;
 
     SamplerBindings(Symbols symbols, LlamaAbi abi) {
         this.abi = abi;
@@ -48,7 +47,6 @@ public final class SamplerBindings {
                         JAVA_FLOAT,
                         JAVA_LONG,
                         JAVA_INT);
-        grammar = symbols.of("llama_sampler_init_grammar", ADDRESS, ADDRESS, ADDRESS, ADDRESS);
     }
 
     public void free(MemorySegment sampler) {
@@ -136,21 +134,6 @@ public final class SamplerBindings {
     public MemorySegment dynamicTemperature(float temperature, float range, float exponent) {
         try {
             return (MemorySegment) dynamicTemperature.invokeExact(temperature, range, exponent);
-        } catch (Throwable t) {
-            throw Symbols.unchecked(t);
-        }
-    }
-
-    /**
-     * Creates a grammar sampler.
-     *
-     * @param text GBNF, as a C string
-     * @param root the start rule's name, as a C string
-     * @return NULL if the grammar does not parse
-     */
-    public MemorySegment grammar(MemorySegment vocabulary, MemorySegment text, MemorySegment root) {
-        try {
-            return (MemorySegment) grammar.invokeExact(vocabulary, text, root);
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

@@ -125,14 +125,6 @@ public final class Candidates {
         reset(1);
     }
 
-    /** Makes every token a candidate, with equal logits. */
-    void fillUniform() {
-        for (int id = 0; id < vocabularySize; id++) {
-            put(id, id, 0);
-        }
-        reset(vocabularySize);
-    }
-
     private void put(int index, int id, float logit) {
         long offset = index * TOKEN_BYTES;
         tokens.set(JAVA_INT, offset + ID, id);
@@ -151,6 +143,20 @@ public final class Candidates {
     int dropImpossible() {
         MemorySegment data = data();
         return retain(data, i -> logit(data, i) > Float.NEGATIVE_INFINITY);
+    }
+
+    /**
+     * Keeps only these tokens.
+     *
+     * @throws IllegalStateException if the model rules out all of them
+     */
+    void keep(BitSet allowed) {
+        MemorySegment data = data();
+        if (retain(data, i -> allowed.get(id(data, i)) && logit(data, i) > Float.NEGATIVE_INFINITY)
+                == 0) {
+            throw new IllegalStateException(
+                    "the model rules out every token that the grammar allows");
+        }
     }
 
     /** Removes these tokens, unless no candidate would remain. */

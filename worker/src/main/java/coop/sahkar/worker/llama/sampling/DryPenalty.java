@@ -1,14 +1,15 @@
 package coop.sahkar.worker.llama.sampling;
 
-import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.proto.Limits;
 import coop.sahkar.worker.stage.Sampling;
+import java.io.ByteArrayOutputStream;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.IntFunction;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The DRY ("don't repeat yourself") penalty, as llama.cpp defines it. If the last n tokens occurred
@@ -30,22 +31,28 @@ final class DryPenalty {
     private final Sampling.Dry dry;
     private final IntFunction<byte[]> tokenText;
 
-    /** One char per byte, like all strings here: a token may hold part of a UTF-8 sequence. */
-    private final List<String> breakers;
+    private final Suffixes breakers = new Suffixes();
+
+    /** A tree of the breakers' bytes from their ends, so that their number costs no time. */
+    private static final class Suffixes {
+        private final @Nullable Suffixes[] before = new Suffixes[256];
+        private boolean isBreaker;
+    }
 
     DryPenalty(Sampling.Dry dry, IntFunction<byte[]> tokenText) {
         this.dry = dry;
         this.tokenText = tokenText;
-        breakers =
-                dry.breakers().stream()
-                        .map(breaker -> breaker.getBytes(UTF_8))
-                        .map(bytes ->
-                                new String(
-                                        bytes,
-                                        0,
-                                        Math.min(bytes.length, MAX_BREAKER_BYTES),
-                                        ISO_8859_1))
-                        .toList();
+        for (String breaker : dry.breakers()) {
+            byte[] bytes = breaker.getBytes(UTF_8);
+            Suffixes node = breakers;
+            for (int i = Math.min(bytes.length, MAX_BREAKER_BYTES) - 1; i >= 0; i--) {
+                int value = Byte.toUnsignedInt(bytes[i]);
+                Suffixes longer = Objects.requireNonNullElseGet(node.before[value], Suffixes::new);
+                node.before[value] = longer;
+                node = longer;
+            }
+            node.isBreaker = true;
+        }
     }
 
     /** The penalty of each token that would extend a repetition at {@code position}. */
@@ -65,7 +72,7 @@ final class DryPenalty {
         Map<Integer, Float> penalties = new HashMap<>();
         repeats.forEach((token, length) -> {
             int excess = Math.min(length, limit) - dry.allowedLength();
-            if (excess >= 0 && breakers.stream().noneMatch(text(token)::contains)) {
+            if (excess >= 0 && lastBreakerEnd(tokenText.apply(token)) == 0) {
                 double penalty = dry.multiplier() * Math.pow(dry.base(), excess);
                 penalties.put(token, (float) Math.min(penalty, MAX_PENALTY));
             }
@@ -103,19 +110,13 @@ final class DryPenalty {
         }
         // A breaker that ends in the last max tokens may begin before them.
         int first = Math.max(start, end - max - MAX_BREAKER_BYTES);
-        StringBuilder recent = new StringBuilder();
+        ByteArrayOutputStream recent = new ByteArrayOutputStream();
         int[] offsets = new int[end - first];
         for (int index = first; index < end; index++) {
-            offsets[index - first] = recent.length();
-            recent.append(text(history[index]));
+            offsets[index - first] = recent.size();
+            recent.writeBytes(tokenText.apply(history[index]));
         }
-        int breakerEnd = 0;
-        for (String breaker : breakers) {
-            int found = recent.lastIndexOf(breaker);
-            if (found >= 0) {
-                breakerEnd = Math.max(breakerEnd, found + breaker.length());
-            }
-        }
+        int breakerEnd = lastBreakerEnd(recent.toByteArray());
         int count = 0;
         while (count < max && offsets[offsets.length - 1 - count] >= breakerEnd) {
             count++;
@@ -123,7 +124,17 @@ final class DryPenalty {
         return count;
     }
 
-    private String text(int token) {
-        return new String(tokenText.apply(token), ISO_8859_1);
+    /** The offset after the breaker that ends last in a text; 0 if there is none. */
+    private int lastBreakerEnd(byte[] text) {
+        for (int end = text.length; end > 0; end--) {
+            Suffixes node = breakers;
+            for (int i = end - 1; i >= 0 && node != null; i--) {
+                node = node.before[Byte.toUnsignedInt(text[i])];
+                if (node != null && node.isBreaker) {
+                    return end;
+                }
+            }
+        }
+        return 0;
     }
 }

@@ -10,7 +10,6 @@ import java.util.BitSet;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.OptionalInt;
-import java.util.function.IntFunction;
 import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
@@ -43,44 +42,29 @@ public final class LlamaSampler implements TokenSampler {
     private final @Nullable TokenGrammar grammarAfterReasoning;
 
     private final @Nullable ReasoningTracker reasoning;
-    private final IntPredicate endsGeneration;
+    private final TokenTexts texts;
     private boolean closed;
 
-    /**
-     * Creates a sampler.
-     *
-     * @param vocabulary llama.cpp's handle
-     * @param tokenText the text of a token, control tokens included
-     * @param endsGeneration true for the model's end-of-generation tokens
-     */
     public LlamaSampler(
-            SamplerBindings calls,
-            Candidates candidates,
-            MemorySegment vocabulary,
-            IntFunction<byte[]> tokenText,
-            IntPredicate endsGeneration,
-            Sampling sampling) {
+            SamplerBindings calls, Candidates candidates, TokenTexts texts, Sampling sampling) {
         validate(sampling, candidates.vocabularySize());
         this.candidates = candidates;
         this.sampling = sampling;
-        grammar =
-                sampling.grammar().isEmpty()
-                        ? null
-                        : new TokenGrammar(calls, vocabulary, candidates, tokenText, sampling);
+        grammar = sampling.grammar().isEmpty() ? null : TokenGrammar.of(sampling.grammar(), texts);
         Sampling.ReasoningLimit limit = sampling.reasoningLimit();
         reasoning =
                 limit == null
                         ? null
-                        : new ReasoningTracker(limit, sampling.grammarFrom(), tokenText);
+                        : new ReasoningTracker(limit, sampling.grammarFrom(), texts::text);
         grammarAfterReasoning =
                 grammar != null && reasoning != null && reasoning.isStrict()
-                        ? new TokenGrammar(grammar, vocabulary, sampling.grammar())
+                        ? TokenGrammar.afterReasoning(sampling.grammar(), texts)
                         : null;
-        this.endsGeneration = endsGeneration;
+        this.texts = texts;
         sampling.logitBias().forEach((token, added) -> biasPenalties.put(token, -added));
         sampling.logitBias().forEach((token, added) -> banned.set(token, added <= LogitBias.BAN));
         sampling.stop().tokens().forEach(endTokens::set);
-        chain = new SamplerChain(calls, candidates, tokenText, sampling);
+        chain = new SamplerChain(calls, candidates, texts::text, sampling);
     }
 
     private static void validate(Sampling sampling, int vocabulary) {
@@ -153,7 +137,7 @@ public final class LlamaSampler implements TokenSampler {
         }
         return active.allows(unconstrained)
                 ? unconstrained
-                : resample(logits, position, history, () -> active.apply(position));
+                : resample(logits, position, history, () -> candidates.keep(active.allowed()));
     }
 
     /**
@@ -168,7 +152,7 @@ public final class LlamaSampler implements TokenSampler {
             int position,
             int[] history) {
         IntPredicate precedesContent =
-                token -> reasoning.precedesContent(token) && !endsGeneration.test(token);
+                token -> reasoning.precedesContent(token) && !texts.endsGeneration(token);
         if (precedesContent.test(unconstrained)) {
             return unconstrained;
         }
@@ -183,7 +167,7 @@ public final class LlamaSampler implements TokenSampler {
                 position,
                 history,
                 mayStart && !reasoning.awaitsHeader()
-                        ? () -> grammar.apply(position)
+                        ? () -> candidates.keep(grammar.allowed())
                         : () -> candidates.ban(precedesContent.negate()));
     }
 
@@ -241,11 +225,5 @@ public final class LlamaSampler implements TokenSampler {
         }
         closed = true;
         chain.close();
-        if (grammar != null) {
-            grammar.close();
-        }
-        if (grammarAfterReasoning != null) {
-            grammarAfterReasoning.close();
-        }
     }
 }

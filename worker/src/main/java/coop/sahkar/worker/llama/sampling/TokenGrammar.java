@@ -1,103 +1,68 @@
 package coop.sahkar.worker.llama.sampling;
 
-import coop.sahkar.worker.llama.binding.SamplerBindings;
-import coop.sahkar.worker.stage.Sampling;
-import java.lang.foreign.Arena;
-import java.lang.foreign.MemorySegment;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import coop.sahkar.proto.grammar.Grammar;
+import coop.sahkar.proto.grammar.GrammarException;
+import coop.sahkar.worker.llama.sampling.GrammarParser.State;
+import coop.sahkar.worker.llama.sampling.TokenTexts.Sorted;
+import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Objects;
-import java.util.function.IntFunction;
+import java.util.BitSet;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
 
 /**
- * Constrains sampling with a llama.cpp grammar. Its state reflects the tokens it last accepted; if
- * a call's history differs, as after a repair, it resets and replays the tokens. Each token is
- * checked before it is accepted, because llama.cpp aborts on one that the grammar forbids.
+ * Decides which tokens a grammar allows. Its state reflects the tokens it last accepted; if a
+ * call's history differs, as after a repair, it starts again and replays the tokens.
  *
- * <p>llama.cpp takes some malformed UTF-8 for one character, which clients then receive as several
- * replacement characters. That would break a schema's length limit, so such tokens are not sampled.
+ * <p>llama.cpp's grammar sampler is not used: its work grows exponentially with the nesting of
+ * alternatives that begin alike, and cannot be limited or interrupted. Every method here throws
+ * {@link GrammarException} once the {@link GrammarParser}'s budget is spent.
  */
-final class TokenGrammar implements AutoCloseable {
-    private static final String ROOT = "root ::= ";
+final class TokenGrammar {
 
     private static final String INDENTED_ROOT = "root-after-reasoning";
 
-    private final SamplerBindings calls;
-    private final Candidates candidates;
-    private final MemorySegment sampler;
-    private final IntFunction<byte[]> tokenText;
-    private Utf8State utf8 = Utf8State.BETWEEN_CHARACTERS;
+    /** The steps for catching up with a response, of any length, in one batch. */
+    private static final int MAX_REPLAY_STEPS = 5 * GrammarParser.MAX_SAVED_STEPS;
+
+    private final TokenTexts texts;
+    private final GrammarParser parser;
+    private State state;
     private int[] accepted = new int[64];
     private int count;
 
-    /**
-     * Parses the grammar.
-     *
-     * @param vocabulary llama.cpp's handle
-     * @param sampling must have a grammar
-     * @throws IllegalArgumentException if llama.cpp cannot parse it
-     */
-    TokenGrammar(
-            SamplerBindings calls,
-            MemorySegment vocabulary,
-            Candidates candidates,
-            IntFunction<byte[]> tokenText,
-            Sampling sampling) {
-        this.calls = calls;
-        this.tokenText = tokenText;
-        this.candidates = candidates;
-        sampler = parse(vocabulary, sampling.grammar(), "root");
-        if (allowsEverything(sampler)) {
-            requireParsed(vocabulary, sampling.grammar());
-        }
+    private TokenGrammar(String grammar, String root, TokenTexts texts) {
+        this.texts = texts;
+        parser = new GrammarParser(Grammar.parse(grammar, root, name -> find(name, texts)));
+        state = parser.start();
     }
 
-    /** Parses a valid grammar again, to also allow the whitespace that follows reasoning. */
-    TokenGrammar(TokenGrammar valid, MemorySegment vocabulary, String grammar) {
-        calls = valid.calls;
-        tokenText = valid.tokenText;
-        candidates = valid.candidates;
+    /** Parses a grammar. */
+    static TokenGrammar of(String grammar, TokenTexts texts) {
+        return new TokenGrammar(grammar, Grammar.ROOT, texts);
+    }
+
+    /** Parses a grammar, and also allows the whitespace that follows reasoning. */
+    static TokenGrammar afterReasoning(String grammar, TokenTexts texts) {
         String indented =
                 "%s\n%s ::= [ \\t\\n]{0,%s} root\n"
                         .formatted(grammar, INDENTED_ROOT, ReasoningTracker.MAX_WHITESPACE_BYTES);
-        sampler = parse(vocabulary, indented, INDENTED_ROOT);
+        return new TokenGrammar(indented, INDENTED_ROOT, texts);
     }
 
-    private MemorySegment parse(MemorySegment vocabulary, String grammar, String root) {
-        try (Arena arena = Arena.ofConfined()) {
-            MemorySegment parsed =
-                    calls.grammar(
-                            vocabulary, arena.allocateFrom(grammar), arena.allocateFrom(root));
-            if (parsed.address() == 0) {
-                throw new IllegalArgumentException("the grammar cannot be parsed");
-            }
-            return parsed;
+    private static int find(String name, TokenTexts texts) {
+        int index =
+                Collections.binarySearch(
+                        texts.sorted(),
+                        new Sorted(0, name.getBytes(UTF_8), 0, false),
+                        Comparator.comparing(Sorted::text, Arrays::compareUnsigned));
+        if (index < 0) {
+            throw new GrammarException("names %s, which is no token of this model".formatted(name));
         }
-    }
-
-    private boolean allowsEverything(MemorySegment grammar) {
-        candidates.fillUniform();
-        calls.apply(grammar, candidates.array());
-        return candidates.dropImpossible() == candidates.vocabularySize();
-    }
-
-    /**
-     * llama.cpp b4916 turns an unparsable grammar into one that allows everything, as a valid
-     * grammar for text with tool calls also does at first. Prefixing the root rule with a literal
-     * tells the two apart.
-     */
-    private void requireParsed(MemorySegment vocabulary, String grammar) {
-        boolean valid = false;
-        if (grammar.startsWith(ROOT) && grammar.lastIndexOf("root") == 0) {
-            MemorySegment probe =
-                    parse(vocabulary, ROOT + "\"x\" " + grammar.substring(ROOT.length()), "root");
-            valid = !allowsEverything(probe);
-            calls.free(probe);
-        }
-        if (!valid) {
-            calls.free(sampler);
-            throw new IllegalArgumentException(
-                    "the grammar cannot be parsed, or allows every token at its start");
-        }
+        return texts.sorted().get(index).token();
     }
 
     /**
@@ -107,62 +72,84 @@ final class TokenGrammar implements AutoCloseable {
      */
     boolean advanceTo(int firstPosition, int position, int[] history) {
         int targetCount = Math.max(0, position - firstPosition);
-        int common = Math.min(count, targetCount);
+        long lastStep = parser.steps() + MAX_REPLAY_STEPS;
         if (count > targetCount
-                || !Arrays.equals(
-                        accepted, 0, common, history, firstPosition, firstPosition + common)) {
-            calls.reset(sampler);
-            utf8 = Utf8State.BETWEEN_CHARACTERS;
+                || (count > 0
+                        && !Arrays.equals(
+                                accepted,
+                                0,
+                                count,
+                                history,
+                                firstPosition,
+                                firstPosition + count))) {
+            state = parser.start();
             count = 0;
         }
         accepted =
                 targetCount > accepted.length ? Arrays.copyOf(accepted, 2 * targetCount) : accepted;
         while (count < targetCount) {
             int token = history[firstPosition + count];
-            if (!matches(token)) {
+            if (!allows(token)) {
                 return false;
             }
-            calls.accept(sampler, token);
-            // A tail of an older release may have sampled malformed text before a repair.
-            utf8 =
-                    Objects.requireNonNullElse(
-                            utf8.after(tokenText.apply(token)), Utf8State.BETWEEN_CHARACTERS);
+            State next = parser.afterToken(state, token, texts.text(token));
+            // With ignore_eos, the history goes on after an end-of-generation token.
+            state = next == null || texts.endsGeneration(token) ? state : next;
             accepted[count++] = token;
+            parser.onAccepted(state);
+            if (parser.steps() > lastStep) {
+                throw GrammarParser.tooCostly();
+            }
         }
         return true;
     }
 
-    /** True if the token may come next. Overwrites the candidates with this one token. */
+    /** True if the token may come next. */
     boolean allows(int token) {
-        return matches(token) && !isMalformed(token);
-    }
-
-    private boolean isMalformed(int token) {
-        return utf8.after(tokenText.apply(token)) == null;
-    }
-
-    private boolean matches(int token) {
-        candidates.fillSingle(token);
-        calls.apply(sampler, candidates.array());
-        return candidates.dropImpossible() == 1;
+        return texts.endsGeneration(token)
+                ? state.isComplete()
+                : parser.afterToken(state, token, texts.text(token)) != null;
     }
 
     /**
-     * Keeps only the candidates that may come next.
+     * Returns the tokens that may come next. Tokens that begin alike share the parser's work.
      *
-     * @throws IllegalStateException if none remains
+     * @throws GrammarException also if there is none
      */
-    void apply(int position) {
-        calls.apply(sampler, candidates.array());
-        if (candidates.dropImpossible() == 0) {
-            throw new IllegalStateException(
-                    "the grammar allows no token of the model at position " + position);
+    BitSet allowed() {
+        BitSet allowed = new BitSet(texts.size());
+        state.addNamedTokens(allowed, texts.size());
+        List<State> path = new ArrayList<>(List.of(state)); // after each byte of the last text
+        for (Sorted token : texts.sorted()) {
+            byte[] text = token.text();
+            if (token.shared() < path.size()) {
+                path.subList(token.shared() + 1, path.size()).clear();
+                extend(path, text);
+                if (text.length > 0 && path.size() > text.length) {
+                    allowed.set(token.token());
+                }
+            }
+            if (token.endsGeneration()) {
+                allowed.set(token.token(), state.isComplete());
+            }
         }
-        candidates.ban(this::isMalformed);
+        allowed.clear(texts.size());
+        if (allowed.isEmpty()) {
+            throw new GrammarException(
+                    "allows no token of this model after %s tokens".formatted(count));
+        }
+        return allowed;
     }
 
-    @Override
-    public void close() {
-        calls.free(sampler);
+    /** Follows the rest of a text, as far as the grammar allows it. */
+    private void extend(List<State> path, byte[] text) {
+        while (path.size() <= text.length) {
+            State next =
+                    parser.afterByte(path.getLast(), Byte.toUnsignedInt(text[path.size() - 1]));
+            if (next == null) {
+                return;
+            }
+            path.add(next);
+        }
     }
 }

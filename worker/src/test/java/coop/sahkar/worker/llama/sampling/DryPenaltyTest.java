@@ -17,6 +17,7 @@ import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
+import java.util.BitSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -139,7 +140,8 @@ class DryPenaltyTest {
                                     (long) dry.breakers().size());
             IntStream.of(history).limit(position).forEach(token -> calls.accept(sampler, token));
             Candidates candidates = new Candidates(vocabulary.size(), arena);
-            candidates.fillUniform();
+            candidates.fill(
+                    arena.allocate(JAVA_FLOAT, vocabulary.size()), Prefilter.NONE, new BitSet());
             calls.apply(sampler, candidates.array());
             calls.free(sampler);
             MemorySegment data =

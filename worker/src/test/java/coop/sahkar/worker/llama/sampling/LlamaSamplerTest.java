@@ -91,9 +91,7 @@ class LlamaSamplerTest {
                 new LlamaSampler(
                         library.samplers(),
                         new Candidates(LOGITS.length, arena),
-                        MemorySegment.NULL,
-                        _ -> new byte[0],
-                        _ -> false,
+                        new TokenTexts(LOGITS.length, _ -> new byte[0], _ -> false),
                         sampling)) {
             assertThat(sampler.sample(logits(LOGITS), 6, NO_HISTORY)).isEqualTo(5);
             assertThat(sampler.sample(logits(LOGITS), 7, NO_HISTORY)).isEqualTo(3);
@@ -104,9 +102,7 @@ class LlamaSamplerTest {
         return new LlamaSampler(
                 library.samplers(),
                 new Candidates(LOGITS.length, arena),
-                MemorySegment.NULL,
-                _ -> new byte[0],
-                _ -> false,
+                new TokenTexts(LOGITS.length, _ -> new byte[0], _ -> false),
                 parameters.sampling());
     }
 

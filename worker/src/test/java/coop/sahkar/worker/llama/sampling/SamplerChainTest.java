@@ -46,9 +46,7 @@ class SamplerChainTest {
                         new LlamaSampler(
                                 library.samplers(),
                                 new Candidates(values.length, arena),
-                                MemorySegment.NULL,
-                                _ -> new byte[0],
-                                _ -> false,
+                                new TokenTexts(values.length, _ -> new byte[0], _ -> false),
                                 SamplingAdapter.fromWire(wire))) {
             MemorySegment logits = arena.allocate(ValueLayout.JAVA_FLOAT, values.length);
             for (int id = 0; id < values.length; id++) {

@@ -154,9 +154,7 @@ class SamplerEquivalenceTest {
         return new LlamaSampler(
                 library.samplers(),
                 candidates,
-                MemorySegment.NULL,
-                _ -> new byte[0],
-                _ -> false,
+                new TokenTexts(candidates.vocabularySize(), _ -> new byte[0], _ -> false),
                 sampling);
     }
 

@@ -60,9 +60,10 @@ class TokenGrammarTest {
         return new LlamaSampler(
                 library.samplers(),
                 new Candidates(vocabulary.size(), arena),
-                vocabulary.handle(),
-                vocabulary::pieceWithSpecial,
-                vocabulary::isEndOfGeneration,
+                new TokenTexts(
+                        vocabulary.size(),
+                        vocabulary::pieceWithSpecial,
+                        vocabulary::isEndOfGeneration),
                 sampling);
     }
 
@@ -326,9 +327,7 @@ class TokenGrammarTest {
     void anInvalidGrammarIsRejected(LlamaLibrary library) throws Exception {
         try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
             for (String broken :
-                    new String[] {
-                        "root ::= \"a", "rood ::= \"a\"", "root ::= root \"a\" | \"b\"", "?"
-                    }) {
+                    new String[] {"root ::= \"a", "rood ::= \"a\"", "root ::= a", "?"}) {
                 assertThatThrownBy(() -> sampler(library, model, sampling(broken, 1, 1)))
                         .as(broken)
                         .isInstanceOf(IllegalArgumentException.class);

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.AttemptLimiter;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.SignupService;
+import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -91,12 +92,7 @@ final class AdminEndpoint extends JsonService implements MethodRouter {
             return OpenAiErrors.httpError(
                     status(problem), String.valueOf(refused.getMessage()), problem.code());
         } catch (AttemptLimiter.LimitedException limited) {
-            return OpenAiErrors.response(
-                    new Problem(
-                            Problem.Kind.RATE_LIMITED,
-                            String.valueOf(limited.getMessage()),
-                            "",
-                            limited.retryAfterMillis()));
+            return OpenAiErrors.response(limited.problem());
         } catch (AccountService.RefusedException refused) {
             return refused(context, refused.reason(), String.valueOf(refused.getMessage()));
         } catch (InvalidRequestException invalid) {
@@ -118,6 +114,11 @@ final class AdminEndpoint extends JsonService implements MethodRouter {
                             "",
                             RETRY_AFTER_MILLIS));
         }
+    }
+
+    @Override
+    protected int maxBodyBytes() {
+        return GatewayLimits.MAX_ADMIN_REQUEST_BYTES;
     }
 
     @Override

@@ -6,6 +6,7 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.HttpResponseWriter;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
+import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Viewer;
@@ -15,7 +16,9 @@ import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.Shares;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.coordinator.gateway.page.AddressRedactor;
@@ -68,6 +71,7 @@ public final class PoolMonitor implements AutoCloseable {
     private final Time time;
     private final PeriodicTask loop;
     private final Set<Subscriber> subscribers = ConcurrentHashMap.newKeySet();
+    private final Shares places = new Shares(GatewayLimits.MAX_WATCHERS);
 
     // The fields below are confined to the loop's thread.
     private final Map<PageVisibility, Snapshot> snapshots = new EnumMap<>(PageVisibility.class);
@@ -203,7 +207,8 @@ public final class PoolMonitor implements AutoCloseable {
     }
 
     /** {@code GET /v1/pool/events}: streams the current snapshot and every change. */
-    HttpResponse events(PageVisibility visibility) {
+    HttpResponse events(ServiceRequestContext context) {
+        PageVisibility visibility = Callers.visibility(context);
         HttpResponseWriter response = HttpResponse.streaming();
         response.write(
                 ResponseHeaders.builder(200)
@@ -212,7 +217,8 @@ public final class PoolMonitor implements AutoCloseable {
                         .set("x-accel-buffering", "no")
                         .build());
         Subscriber subscriber = new Subscriber(response, visibility);
-        if (subscribers.size() >= GatewayLimits.MAX_WATCHERS) {
+        Shares.Lease place = Callers.lease(places, context);
+        if (!place.tryAdd(1)) {
             response.write(ApiFormat.pingComment("too many subscribers; try again later"));
             response.close();
             return response;
@@ -223,6 +229,7 @@ public final class PoolMonitor implements AutoCloseable {
                 response.whenComplete()
                         .handle((_, _) -> {
                             subscribers.remove(subscriber);
+                            place.close();
                             return null;
                         });
         var _ =

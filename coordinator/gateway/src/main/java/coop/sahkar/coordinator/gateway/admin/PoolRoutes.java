@@ -28,7 +28,7 @@ public final class PoolRoutes {
     /** Streams the snapshot whenever it changes. */
     public HttpResponse events(ServiceRequestContext context) {
         context.clearRequestTimeout();
-        return monitor.events(Callers.visibility(context));
+        return monitor.events(context);
     }
 
     /** A page of machines: {@code ?first=0&count=50&search=}. */

@@ -1,39 +1,48 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.core.Sunset;
 import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
+import coop.sahkar.coordinator.gateway.http.ApiDialect;
+import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.gateway.request.AliasSelector;
 import coop.sahkar.coordinator.gateway.request.ContextTruncator;
+import coop.sahkar.coordinator.gateway.request.EchoResolver;
 import coop.sahkar.coordinator.gateway.request.FillInMiddle;
 import coop.sahkar.coordinator.gateway.request.InfillPrompter;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.gateway.request.PromptTokenizer;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.IntFunction;
+import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Applies rate limits to a request, starts its generations and streams or buffers the response in
- * the format of its API.
+ * Takes a parsed request of any API through its steps, in the order of {@link #start}, and streams
+ * or buffers the response in the format of that API.
  */
 public final class CompletionDispatcher {
     private final GenerationRunner runner;
@@ -45,6 +54,7 @@ public final class CompletionDispatcher {
     private final InfillPrompter fillIn;
     private final PromptTokenizer promptTokenizer;
     private final AliasSelector aliases;
+    private final EchoResolver echoes;
     private final ContextTruncator truncator;
     private final RecentResponses responses;
 
@@ -64,6 +74,8 @@ public final class CompletionDispatcher {
         this.fillIn = new InfillPrompter(new TokenizerClient(runner));
         this.promptTokenizer = new PromptTokenizer(new TokenizerClient(runner));
         this.aliases = new AliasSelector(runner, fillIn);
+        this.echoes =
+                new EchoResolver(new TokenizerClient(runner), runner.pool()::defaultMaxTokens);
         this.truncator = new ContextTruncator(runner);
         this.responses = new RecentResponses(runner.pool());
     }
@@ -114,83 +126,141 @@ public final class CompletionDispatcher {
     }
 
     /**
-     * Starts a request.
+     * A request as its API has parsed it.
      *
-     * @param caller the account used for rate limits and fair queuing
+     * @param defaults the API's own defaults, which rank below the model's
+     * @param truncates whether to truncate an input that does not fit the model's context
+     * @param format creates the response's format, once the model is selected
      */
-    public HttpResponse start(OpenAiRequest original, ApiFormat format, Caller caller) {
-        return withPixels(original, format, decoded -> startDecoded(decoded, format, caller));
+    public record Call(
+            OpenAiRequest request,
+            ModelDefaults defaults,
+            boolean truncates,
+            Function<OpenAiRequest, ApiFormat> format) {}
+
+    /**
+     * Starts a request. The rate limits come first, because every later step may occupy a worker or
+     * the image decoder.
+     */
+    public HttpResponse start(Call call, ServiceRequestContext context) {
+        Caller caller = Callers.of(context);
+        OpenAiRequest sent = call.request();
+        return admit(
+                rateLimiter.acquire(caller, demand(sent, caller)),
+                ApiDialect.of(context.path())::errorResponse,
+                permit ->
+                        aliases.select(sent, caller, call.defaults())
+                                .thenCompose(request ->
+                                        request.prompts().echo()
+                                                ? echoes.resolve(request, caller)
+                                                : completedFuture(request))
+                                .thenCompose(selected -> {
+                                    ApiFormat format = call.format().apply(selected);
+                                    return decodeImages(selected, format, context)
+                                            .thenCompose(request ->
+                                                    call.truncates()
+                                                            ? truncate(request, format, caller)
+                                                            : completedFuture(request))
+                                            .thenApply(this::resolveModel)
+                                            .thenCompose(request -> fillInMiddle(request, caller))
+                                            .thenCompose(request ->
+                                                    PromptTokenizer.isNeeded(request)
+                                                            ? promptTokenizer.apply(request, caller)
+                                                            : completedFuture(request))
+                                            .thenApply(request ->
+                                                    generate(request, format, caller, permit));
+                                }));
     }
 
-    private HttpResponse withPixels(
-            OpenAiRequest request, ApiFormat format, Function<OpenAiRequest, HttpResponse> next) {
+    /** Runs a request's steps if its limits allow it, and reports what remains of them. */
+    public HttpResponse admit(
+            CompletableFuture<RateLimiter.Decision> admission,
+            Function<Problem, HttpResponse> formatError,
+            Function<Permit, CompletableFuture<HttpResponse>> steps) {
+        return HttpResponse.of(
+                admission.thenCompose(decision ->
+                        decision.proceed(steps)
+                                .exceptionally(thrown ->
+                                        formatError.apply(InvalidRequestException.unwrap(thrown)))
+                                .thenApply(decision.headers()::applyTo)));
+    }
+
+    private RateLimiter.Demand demand(OpenAiRequest request, Caller caller) {
+        return demand(request.generate(), request.prompts().others(), request.choices(), caller);
+    }
+
+    /**
+     * Estimates what a request will use. The cache index knows images by their pixels, so a chat
+     * whose images are not decoded yet counts as cached until they are.
+     */
+    public RateLimiter.Demand demand(
+            GenerateRequest first, List<GenerateRequest> others, int choices, Caller caller) {
+        String model = runner.models().resolveId(first.getModel()).orElse("");
+        int contextLength = runner.contextLength(model, caller);
+        boolean undecoded =
+                first.getChat().getMessagesList().stream()
+                        .flatMap(message -> message.getImagesList().stream())
+                        .anyMatch(ChatImage::hasFile);
+        double cachedShare =
+                !others.isEmpty() ? 0 : undecoded ? 1 : runner.cachedShare(caller, first);
+        return new RateLimiter.Demand(
+                RequestRules.clampToContext(first, contextLength),
+                others,
+                choices,
+                contextLength,
+                cachedShare);
+    }
+
+    private CompletableFuture<OpenAiRequest> decodeImages(
+            OpenAiRequest request, ApiFormat format, ServiceRequestContext context) {
         GenerateRequest generate = request.generate();
-        if (ChatImages.count(generate.getChat()) == 0) {
-            return next.apply(request);
+        int count = ChatImages.count(generate.getChat());
+        if (count == 0) {
+            return completedFuture(request);
         }
         String field = format.historyField();
-        return HttpResponse.of(
-                images.decode(
-                                ServiceRequestContext.current(),
-                                generate.getModel(),
-                                generate.getChat(),
-                                field)
-                        .thenApply(chat -> {
-                            boolean replaced =
-                                    ChatImages.count(chat) < ChatImages.count(generate.getChat());
-                            return request.withInput(generate.toBuilder().setChat(chat).build())
-                                    .withAdjusted(replaced ? List.of(field) : List.of());
-                        })
-                        .thenApply(next)
-                        .exceptionally(thrown ->
-                                format.errorResponse(InvalidRequestException.unwrap(thrown))));
+        return images.decode(context, generate.getModel(), generate.getChat(), field)
+                .thenApply(chat ->
+                        request.withInput(generate.toBuilder().setChat(chat).build())
+                                .withAdjusted(
+                                        ChatImages.count(chat) < count
+                                                ? List.of(field)
+                                                : List.of()));
     }
 
-    private HttpResponse startDecoded(OpenAiRequest original, ApiFormat format, Caller caller) {
-        String model = runner.models().resolveId(original.generate().getModel()).orElse("");
-        OpenAiRequest resolved = original.withModel(model);
-        FillInMiddle fillInMiddle = original.prompts().fillInMiddle();
-        if (fillInMiddle != null || PromptTokenizer.isNeeded(resolved)) {
-            CompletableFuture<OpenAiRequest> tokenized =
-                    fillInMiddle == null
-                            ? promptTokenizer.apply(resolved, caller)
-                            : fillIn.apply(resolved, fillInMiddle, caller);
-            return HttpResponse.of(
-                    tokenized
-                            .thenApply(withTokens -> start(withTokens, format, caller))
-                            .exceptionally(thrown ->
-                                    format.errorResponse(InvalidRequestException.unwrap(thrown))));
-        }
+    private CompletableFuture<OpenAiRequest> truncate(
+            OpenAiRequest request, ApiFormat format, Caller caller) {
+        return truncator
+                .truncate(request, caller)
+                .thenApply(fitted ->
+                        fitted.equals(request)
+                                ? request
+                                : fitted.withAdjusted(List.of(format.historyField())));
+    }
+
+    private OpenAiRequest resolveModel(OpenAiRequest request) {
+        return request.withModel(
+                runner.models().resolveId(request.generate().getModel()).orElse(""));
+    }
+
+    private CompletableFuture<OpenAiRequest> fillInMiddle(OpenAiRequest request, Caller caller) {
+        FillInMiddle parts = request.prompts().fillInMiddle();
+        return parts == null ? completedFuture(request) : fillIn.apply(request, parts, caller);
+    }
+
+    private HttpResponse generate(
+            OpenAiRequest prepared, ApiFormat format, Caller caller, Permit permit) {
+        String model = prepared.generate().getModel();
         OpenAiRequest request =
-                resolved.clampToContext(runner.contextLength(model, caller))
+                prepared.clampToContext(runner.contextLength(model, caller))
                         .fitToWorkers(() -> runner.hasBaseLimits(model));
-        CompletableFuture<HttpResponse> pending =
-                rateLimiter
-                        .acquire(caller, request, runner.cachedShare(caller, request.generate()))
-                        .thenApply(decision ->
-                                decision.headers()
-                                        .applyTo(start(request, format, caller, decision)));
+        rateLimiter.begin(permit, caller, demand(request, caller));
         return CompletionHeaders.withAdjusted(
-                withServedBy(caller, withModelHeaders(request.generate(), pending)),
+                withServedBy(
+                        caller,
+                        withModelHeaders(
+                                request.generate(), start(request, format, caller, permit))),
                 request.adjusted());
-    }
-
-    /** Starts a request, truncated if it does not fit the model's context. */
-    public HttpResponse startTruncating(OpenAiRequest original, ApiFormat format, Caller caller) {
-        return withPixels(original, format, decoded -> truncateAndStart(decoded, format, caller));
-    }
-
-    private HttpResponse truncateAndStart(OpenAiRequest original, ApiFormat format, Caller caller) {
-        return HttpResponse.of(
-                truncator
-                        .truncate(original, caller)
-                        .thenApply(fitted ->
-                                fitted.equals(original)
-                                        ? original
-                                        : fitted.withAdjusted(List.of(format.historyField())))
-                        .thenApply(request -> startDecoded(request, format, caller))
-                        .exceptionally(thrown ->
-                                format.errorResponse(InvalidRequestException.unwrap(thrown))));
     }
 
     /** Says which workers a response may have reached, unless it says which it did reach. */
@@ -207,9 +277,7 @@ public final class CompletionDispatcher {
      * Adds the model id header, and the {@code Sunset} header if the model is scheduled for
      * withdrawal.
      */
-    private HttpResponse withModelHeaders(
-            GenerateRequest original, CompletableFuture<HttpResponse> pending) {
-        HttpResponse response = pending.isDone() ? pending.join() : HttpResponse.of(pending);
+    private HttpResponse withModelHeaders(GenerateRequest original, HttpResponse response) {
         Optional<String> model = runner.models().resolveId(original.getModel());
         HttpResponse withModel =
                 model.map(id ->
@@ -218,16 +286,6 @@ public final class CompletionDispatcher {
                                                 h -> h.set(CompletionHeaders.MODEL, id))))
                         .orElse(response);
         return Sunset.addHeader(withModel, runner.pool().sunsetAtMillis(model.orElse("")));
-    }
-
-    private HttpResponse start(
-            OpenAiRequest request, ApiFormat format, Caller caller, RateLimiter.Decision decision) {
-        return switch (decision) {
-            case RateLimiter.Decision.Rejected(Problem problem, var _) ->
-                    format.errorResponse(problem);
-            case RateLimiter.Decision.Granted(Permit permit, var _) ->
-                    start(request, format, caller, permit);
-        };
     }
 
     private HttpResponse start(
@@ -297,41 +355,48 @@ public final class CompletionDispatcher {
      * Computes embeddings or rerank scores. All inputs count as one request against the rate
      * limits.
      *
+     * @param truncated returns the texts to compute, and may ask a worker
      * @param formatResult builds the response for the result
      * @param formatError builds the response for an error
      */
     public HttpResponse startEmbeddings(
             List<GenerateRequest> texts,
+            Supplier<CompletableFuture<List<GenerateRequest>>> truncated,
             EmbeddingBatch.Extractor extractor,
             Caller caller,
             Function<EmbeddingBatch.Result, HttpResponse> formatResult,
             Function<Problem, HttpResponse> formatError) {
-        CompletableFuture<HttpResponse> pending =
-                rateLimiter
-                        .acquireForInputs(caller, texts)
-                        .thenApply(decision -> {
-                            HttpResponse response =
-                                    switch (decision) {
-                                        case RateLimiter.Decision.Rejected(
-                                                        Problem problem,
-                                                        var _) ->
-                                                formatError.apply(problem);
-                                        case RateLimiter.Decision.Granted(Permit permit, var _) ->
-                                                new EmbeddingBatch(
-                                                                texts,
-                                                                extractor,
-                                                                (text, listener) ->
-                                                                        startInput(
-                                                                                text, caller,
-                                                                                listener),
-                                                                formatResult,
-                                                                formatError,
-                                                                permit::settleTokens)
-                                                        .start();
-                                    };
-                            return decision.headers().applyTo(response);
-                        });
-        return withServedBy(caller, withModelHeaders(texts.getFirst(), pending));
+        String model = runner.models().resolveId(texts.getFirst().getModel()).orElse("");
+        HttpResponse response =
+                admit(
+                        rateLimiter.acquireForInputs(
+                                caller, texts, runner.contextLength(model, caller)),
+                        formatError,
+                        permit ->
+                                truncated
+                                        .get()
+                                        .thenApply(inputs -> {
+                                            permit.onTruncated(
+                                                    inputs.stream()
+                                                            .mapToLong(
+                                                                    RequestRules
+                                                                            ::estimatePromptTokens)
+                                                            .sum());
+                                            return new EmbeddingBatch(
+                                                            inputs,
+                                                            extractor,
+                                                            (text, listener) ->
+                                                                    startInput(
+                                                                            text, caller, listener),
+                                                            formatResult,
+                                                            problem -> {
+                                                                permit.onFailed(problem);
+                                                                return formatError.apply(problem);
+                                                            },
+                                                            permit::settleTokens)
+                                                    .start();
+                                        }));
+        return withServedBy(caller, withModelHeaders(texts.getFirst(), response));
     }
 
     private void startInput(GenerateRequest text, Caller caller, GenerationListener listener) {

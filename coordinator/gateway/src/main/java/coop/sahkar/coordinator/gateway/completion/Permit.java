@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway.completion;
 
 import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.generation.CachedShare;
 import coop.sahkar.coordinator.gateway.generation.ForwardingListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
@@ -12,6 +13,7 @@ import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerationEvent;
+import coop.sahkar.proto.v1.TokenizeReply;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -32,11 +34,23 @@ public final class Permit {
 
     private final AccessControl accessControl;
     private final QuotaRequest quota;
-    private final boolean multiplePrompts;
-    private final double expectedCachedShare;
-    private final boolean unlimited;
-    private int openChoices;
-    private boolean allServerErrors = true;
+
+    /** The estimated tokens of the input as it was sent. */
+    private final long inputTokens;
+
+    /** The part of them that truncation has removed. */
+    private long droppedTokens;
+
+    private boolean multiplePrompts;
+    private double expectedCachedShare;
+    private boolean unlimited;
+    private boolean failedByCaller;
+    private int choices;
+
+    /** Whether all that has ended so far got nothing, through no fault of the caller. */
+    private boolean refunded;
+
+    private int endedChoices;
     private long promptTokens;
     private long completionTokens;
 
@@ -56,25 +70,35 @@ public final class Permit {
      * Creates a permit.
      *
      * @param quota the reservation
-     * @param choices the number of choices to wait for
-     * @param multiplePrompts whether each choice has its own prompt
-     * @param expectedCachedShare the share of the prompt that is probably cached
-     * @param unlimited whether the choices have no token limit
+     * @param inputTokens the estimated tokens of the input, before any truncation
      */
-    Permit(
-            AccessControl accessControl,
-            QuotaRequest quota,
-            int choices,
-            boolean multiplePrompts,
-            double expectedCachedShare,
-            boolean unlimited) {
-        this.expectedCachedShare = expectedCachedShare;
-        this.multiplePrompts = multiplePrompts;
+    Permit(AccessControl accessControl, QuotaRequest quota, long inputTokens) {
         this.accessControl = accessControl;
         this.quota = quota;
         this.reservedTokens = quota.tokens();
-        this.unlimited = unlimited;
-        this.openChoices = choices;
+        this.inputTokens = inputTokens;
+    }
+
+    /**
+     * Starts to wait for the choices of a request that has been prepared.
+     *
+     * @param tokens what it is now expected to use
+     * @param withoutLimit whether the choices have no token limit
+     */
+    synchronized void begin(RateLimiter.Demand prepared, long tokens, boolean withoutLimit) {
+        choices = prepared.choices();
+        multiplePrompts = !prepared.others().isEmpty();
+        expectedCachedShare = prepared.cachedShare();
+        unlimited = withoutLimit;
+        onTruncated(prepared.inputTokens());
+        if (tokens > reservedTokens) {
+            var _ = extendTo(tokens);
+        }
+    }
+
+    /** Records the estimated tokens that are left of the input. */
+    synchronized void onTruncated(long keptTokens) {
+        droppedTokens = Math.max(0, inputTokens - keptTokens);
     }
 
     /** Returns how many tokens a prompt counts as in the limits. */
@@ -82,38 +106,73 @@ public final class Permit {
         return Work.countedTokens(promptTokens, cachedShare, CACHED_TOKEN_PERCENT);
     }
 
-    String id() {
-        return quota.id();
-    }
-
     /** Wraps a listener to count its tokens. Call once per choice. */
     public GenerationListener metered(GenerationListener listener) {
         return new MeteredListener(listener);
     }
 
-    /** Settles a finished request that did not use {@link #metered}. */
-    void settleTokens(long tokens) {
-        settle(new Settlement(id(), quota.account(), tokens > 0, tokens));
+    /** Records why a request that does not use {@link #metered} is about to end. */
+    synchronized void onFailed(Problem problem) {
+        failedByCaller = !isServerError(problem);
+        refunded = !failedByCaller;
     }
 
-    void settle(Settlement settlement) {
-        accessControl.allowances().settle(settlement);
+    private static boolean isServerError(Problem problem) {
+        return problem.kind().retryable() || problem.kind() == Problem.Kind.INTERNAL;
+    }
+
+    /** Settles a request that failed before any generation started. */
+    synchronized void settleFailure(Problem problem) {
+        onFailed(problem);
+        settleTokens(0);
+    }
+
+    /**
+     * Settles a request that only tokenized, and returns the reply.
+     *
+     * @throws InvalidRequestException with the reply's problem; nothing is settled then
+     */
+    public TokenizeReply settleTokenized(TokenizeReply reply) {
+        if (reply.hasProblem()) {
+            throw new InvalidRequestException(Wire.fromWire(reply.getProblem()));
+        }
+        settleTokenized(reply.getTokensCount());
+        return reply;
+    }
+
+    /** Settles a request that only tokenized or detokenized so many tokens. */
+    public synchronized void settleTokenized(long tokens) {
+        settle(true, countedTokens(tokens, 1));
+    }
+
+    /**
+     * Settles a request that has computed so many tokens. Input that was read but not computed
+     * counts like a cached prompt. A request that got nothing, for lack of capacity or by a server
+     * error, is not charged.
+     */
+    synchronized void settleTokens(long tokens) {
+        long onlyRead = tokens == 0 && failedByCaller ? inputTokens : droppedTokens;
+        boolean billable = !refunded || tokens > 0;
+        settle(billable, billable ? tokens + countedTokens(onlyRead, 1) : 0);
+    }
+
+    private void settle(boolean billable, long tokens) {
+        Settlement settlement = new Settlement(quota.id(), quota.account(), billable, tokens);
+        var _ = extension.thenRun(() -> accessControl.allowances().settle(settlement));
     }
 
     /** A prompt that the choices share counts once, as for the choice that computed most of it. */
     private synchronized void onChoiceEnded(long prompt, long tokens, boolean serverError) {
         promptTokens = multiplePrompts ? promptTokens + prompt : Math.max(promptTokens, prompt);
         completionTokens += tokens;
-        allServerErrors &= serverError;
-        openChoices--;
-        if (openChoices > 0) {
-            return;
+        refunded = serverError && (refunded || endedChoices == 0);
+        if (++endedChoices == choices) {
+            settleTokens(refunded ? 0 : promptTokens + completionTokens);
         }
-        // A request rejected for lack of capacity, or failed by a server error, is not charged.
-        boolean billable = !allServerErrors || completionTokens > 0;
-        long total = billable ? promptTokens + completionTokens : 0;
-        Settlement settlement = new Settlement(id(), quota.account(), billable, total);
-        var _ = extension.thenRun(() -> settle(settlement));
+    }
+
+    private synchronized void onChoiceFailed(boolean serverError) {
+        failedByCaller |= !serverError;
     }
 
     private synchronized void onPromptCounted(int tokens) {
@@ -133,12 +192,17 @@ public final class Permit {
         if (!extension.isDone()) {
             return CompletableFuture.completedFuture(true); // the next token asks again
         }
-        QuotaRequest larger = quota.extendedTo(used + EXTENSION_TOKENS);
-        CompletableFuture<Boolean> result =
+        return extendTo(used + EXTENSION_TOKENS).thenApply(reserved -> reserved > used);
+    }
+
+    /** Raises the reservation as far as the daily limits allow, and returns its new size. */
+    private CompletableFuture<Long> extendTo(long tokens) {
+        QuotaRequest larger = quota.extendedTo(tokens);
+        CompletableFuture<Long> result =
                 accessControl
                         .allowances()
                         .acquire(larger)
-                        .thenApply(decision -> onExtended(larger, decision) > used);
+                        .thenApply(decision -> onExtended(larger, decision));
         extension = result;
         return result;
     }
@@ -148,6 +212,10 @@ public final class Permit {
             reservedTokens = larger.tokens() - granted.deniedTokens();
         }
         return reservedTokens;
+    }
+
+    private synchronized double expectedCachedShare() {
+        return expectedCachedShare;
     }
 
     /** Counts the tokens of one choice. */
@@ -183,8 +251,9 @@ public final class Permit {
                     end(total, false);
                 }
                 case FAILED -> {
-                    Problem.Kind kind = Wire.fromWire(event.getFailed().getProblem()).kind();
-                    boolean serverError = kind.retryable() || kind == Problem.Kind.INTERNAL;
+                    boolean serverError =
+                            isServerError(Wire.fromWire(event.getFailed().getProblem()));
+                    onChoiceFailed(serverError);
                     end(tokens, serverError && tokens == 0);
                 }
                 case PREFILLED, REROUTED, LEAVING, EVENT_NOT_SET -> {}
@@ -204,7 +273,7 @@ public final class Permit {
         }
 
         private void end(long completion, boolean serverError) {
-            double share = cached.orExpected(expectedCachedShare);
+            double share = cached.orExpected(expectedCachedShare());
             onChoiceEnded(countedTokens(promptTokens, share), completion, serverError);
         }
 

@@ -4,13 +4,13 @@ import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.LimitProblems;
+import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.ConcurrencyLimiter;
-import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.coordinator.limits.QuotaRequest;
-import coop.sahkar.coordinator.limits.Settlement;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.Problem;
@@ -19,6 +19,8 @@ import java.security.SecureRandom;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
 
 /**
  * Reserves a request's estimated usage against its account's rate limits before any work starts.
@@ -36,6 +38,31 @@ public final class RateLimiter {
         /** Returns the headers that report the remaining limits. */
         RateLimitHeaders headers();
 
+        /**
+         * Runs the request's remaining steps if it may proceed. The result fails with an {@link
+         * InvalidRequestException} if it may not; a step that fails settles the permit.
+         */
+        default <T> CompletableFuture<T> proceed(Function<Permit, CompletableFuture<T>> steps) {
+            return switch (this) {
+                case Rejected(Problem problem, var _) ->
+                        CompletableFuture.failedFuture(
+                                new CompletionException(new InvalidRequestException(problem)));
+                case Granted(Permit permit, var _) ->
+                        CompletableFuture.completedFuture(permit)
+                                .thenCompose(steps)
+                                .whenComplete((_, failure) -> {
+                                    if (failure != null) {
+                                        permit.settleFailure(
+                                                failure.getCause()
+                                                                instanceof
+                                                                InvalidRequestException refused
+                                                        ? refused.problem()
+                                                        : Problems.gatewayFailed());
+                                    }
+                                });
+            };
+        }
+
         /** The request may proceed; the permit counts its usage. */
         record Granted(Permit permit, RateLimitHeaders headers) implements Decision {}
 
@@ -48,56 +75,65 @@ public final class RateLimiter {
         this.accessControl = pool.accessControl();
     }
 
-    /** Acquires a permit for a completion request. */
-    CompletableFuture<Decision> acquire(Caller caller, OpenAiRequest request, double cachedShare) {
-        List<GenerateRequest> otherPrompts = request.prompts().others();
-        long otherPromptTokens =
-                otherPrompts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
+    /**
+     * What a completion request is expected to use.
+     *
+     * @param first the request, or its first prompt
+     * @param others its further prompts
+     * @param contextLength no longer prompt is computed; 0 if unknown
+     * @param cachedShare the share of the first prompt that is probably in the prefix cache
+     */
+    public record Demand(
+            GenerateRequest first,
+            List<GenerateRequest> others,
+            int choices,
+            int contextLength,
+            double cachedShare) {
+
+        /** The estimated tokens of all prompts, as they were sent. */
+        long inputTokens() {
+            return RequestRules.estimatePromptTokens(first) + sumOfPrompts(others, 0);
+        }
+    }
+
+    /** Acquires a permit for completions. Call {@link #begin} once the request is prepared. */
+    public CompletableFuture<Decision> acquire(Caller caller, Demand demand) {
         return acquire(
                 caller,
-                request.generate(),
-                request.choices(),
-                otherPromptTokens,
-                !otherPrompts.isEmpty(),
-                otherPrompts.isEmpty() ? cachedShare : 0);
+                Workload.BATCH,
+                demand.choices(),
+                estimateTokens(caller, demand),
+                demand.inputTokens());
     }
 
-    /**
-     * Acquires a permit for completions of one prompt.
-     *
-     * @param request what to generate
-     * @param choices the number of completions
-     * @param cachedShare the share of the prompt that is probably in the prefix cache
-     */
-    public CompletableFuture<Decision> acquire(
-            Caller caller, GenerateRequest request, int choices, double cachedShare) {
-        return acquire(caller, request, choices, 0, false, cachedShare);
+    /** Tells a permit what its request has become, and reserves what that needs in addition. */
+    public void begin(Permit permit, Caller caller, Demand prepared) {
+        permit.begin(prepared, estimateTokens(caller, prepared), isUnlimited(prepared.first()));
     }
 
-    private CompletableFuture<Decision> acquire(
-            Caller caller,
-            GenerateRequest request,
-            int choices,
-            long otherPromptTokens,
-            boolean multiplePrompts,
-            double share) {
+    private long estimateTokens(Caller caller, Demand demand) {
+        GenerateRequest request = demand.first();
         // A resumed generation's head has the prompt, which another coordinator has reserved.
         boolean resumed =
                 request.hasResume()
                         && pool.verifyTicket(request.getResume().getPoint().getTicket()) != null;
-        long promptTokens =
-                Permit.countedTokens(
-                                RequestRules.estimatePromptTokens(request), resumed ? 1 : share)
-                        + otherPromptTokens;
-        long tokens = promptTokens + estimateCompletionTokens(caller.tier(), request) * choices;
-        return acquire(
-                caller,
-                Workload.BATCH,
-                choices,
-                tokens,
-                multiplePrompts,
-                share,
-                isUnlimited(request));
+        return Permit.countedTokens(
+                        sumOfPrompts(List.of(request), demand.contextLength()),
+                        resumed ? 1 : demand.cachedShare())
+                + sumOfPrompts(demand.others(), demand.contextLength())
+                + estimateCompletionTokens(caller.tier(), request) * demand.choices();
+    }
+
+    /** Each prompt counts with at most {@code maxTokens}, unless that is 0. */
+    private static long sumOfPrompts(List<GenerateRequest> requests, int maxTokens) {
+        return requests.stream()
+                .mapToLong(request ->
+                        Math.min(
+                                RequestRules.estimatePromptTokens(request),
+                                maxTokens == 0 || request.hasBatch()
+                                        ? Integer.MAX_VALUE
+                                        : maxTokens))
+                .sum();
     }
 
     private boolean isUnlimited(GenerateRequest request) {
@@ -127,30 +163,23 @@ public final class RateLimiter {
     }
 
     /** Acquires a permit for inputs that are processed a few at a time and generate no tokens. */
-    CompletableFuture<Decision> acquireForInputs(Caller caller, List<GenerateRequest> texts) {
-        long tokens = texts.stream().mapToLong(RequestRules::estimatePromptTokens).sum();
-        return acquire(caller, Workload.EMBEDDING, texts.size(), tokens, false, 0, false);
+    CompletableFuture<Decision> acquireForInputs(
+            Caller caller, List<GenerateRequest> texts, int contextLength) {
+        return acquire(
+                caller,
+                Workload.EMBEDDING,
+                texts.size(),
+                sumOfPrompts(texts, contextLength),
+                sumOfPrompts(texts, 0));
     }
 
-    /** Counts a request that needs no session, such as tokenization, and settles it immediately. */
+    /** Acquires a permit for a request that only tokenizes; see {@link Permit#settleTokenized}. */
     public CompletableFuture<Decision> acquireWithoutSession(Caller caller) {
-        return acquire(caller, Workload.BATCH, 0, 0, false, 0, false)
-                .thenApply(decision -> {
-                    if (decision instanceof Decision.Granted(Permit permit, var _)) {
-                        permit.settle(new Settlement(permit.id(), caller.account(), true, 0));
-                    }
-                    return decision;
-                });
+        return acquire(caller, Workload.BATCH, 0, 0, 0);
     }
 
     private CompletableFuture<Decision> acquire(
-            Caller caller,
-            Workload workload,
-            int choices,
-            long tokens,
-            boolean multiplePrompts,
-            double share,
-            boolean unlimited) {
+            Caller caller, Workload workload, int choices, long tokens, long inputTokens) {
         // A tier with a concurrency limit counts its sessions by their slots.
         int sessions =
                 caller.tier().concurrentSessions() == 0
@@ -160,8 +189,7 @@ public final class RateLimiter {
         random.nextBytes(bytes);
         String id = HexFormat.of().formatHex(bytes);
         QuotaRequest quota = new QuotaRequest(id, caller.account(), sessions, tokens, workload);
-        Permit permit =
-                new Permit(accessControl, quota, choices, multiplePrompts, share, unlimited);
+        Permit permit = new Permit(accessControl, quota, inputTokens);
         return accessControl
                 .allowances()
                 .acquire(quota)

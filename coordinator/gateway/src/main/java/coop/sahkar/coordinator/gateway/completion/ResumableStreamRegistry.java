@@ -1,18 +1,22 @@
 package coop.sahkar.coordinator.gateway.completion;
 
+import com.google.common.util.concurrent.MoreExecutors;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.HttpStatus;
 import com.linecorp.armeria.common.stream.SubscriptionOption;
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import coop.sahkar.coordinator.gateway.core.Shares;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.proto.Problem;
 import java.security.SecureRandom;
 import java.util.HexFormat;
-import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,7 +41,10 @@ public final class ResumableStreamRegistry {
     private final SecureRandom random = new SecureRandom();
     private final ScheduledExecutorService timer;
     private final String idPrefix;
-    private final Map<String, ResumableStream> streams = new LinkedHashMap<>();
+    private final Shares places = new Shares(GatewayLimits.MAX_RESUMABLE_STREAMS);
+    private final Map<String, Entry> streams = new ConcurrentHashMap<>();
+
+    private record Entry(ResumableStream stream, Shares.Lease place) {}
 
     public ResumableStreamRegistry(ScheduledExecutorService timer, String idPrefix) {
         this.idPrefix = idPrefix;
@@ -45,11 +52,19 @@ public final class ResumableStreamRegistry {
     }
 
     /**
-     * Registers a stream and attaches the first client.
+     * Starts a stream, registers it and attaches the first client. A refusal is forgotten at once.
      *
-     * @return the response, or an error response if too many streams are open
+     * @return the response, or an error response if the caller's share of the streams is open
      */
-    public HttpResponse register(HttpResponse stream) {
+    public HttpResponse register(Caller caller, Supplier<HttpResponse> start) {
+        Shares.Lease place = places.tryAcquire(caller).orElse(null);
+        if (place == null) {
+            return OpenAiErrors.response(
+                    Problem.of(
+                            Problem.Kind.OVERLOADED,
+                            "Your share of this coordinator's resumable streams is in use; try again soon, or without %s."
+                                    .formatted(REQUEST_HEADER)));
+        }
         byte[] bytes = new byte[ID_BYTES];
         random.nextBytes(bytes);
         String id = idPrefix + HexFormat.of().formatHex(bytes);
@@ -61,22 +76,15 @@ public final class ResumableStreamRegistry {
                                         GatewayLimits.RECONNECT_TIMEOUT_MILLIS,
                                         () -> cancelIfAbandoned(id)),
                         () -> schedule(GatewayLimits.FINISHED_STREAM_TTL_MILLIS, () -> remove(id)));
-        synchronized (this) {
-            if (streams.size() >= GatewayLimits.MAX_RESUMABLE_STREAMS) {
-                stream.abort();
-                return OpenAiErrors.response(
-                        Problem.of(
-                                Problem.Kind.OVERLOADED,
-                                ("%d resumable streams are open, the maximum for this coordinator;"
-                                                + " try again soon, or without %s.")
-                                        .formatted(
-                                                GatewayLimits.MAX_RESUMABLE_STREAMS,
-                                                REQUEST_HEADER)));
-            }
-            streams.put(id, resumable);
-        }
+        streams.put(id, new Entry(resumable, place));
         HttpResponse response = resumable.attach(0);
-        stream.subscribe(resumable, SubscriptionOption.NOTIFY_CANCELLATION);
+        HttpResponse.of(start, MoreExecutors.directExecutor())
+                .peekHeaders(headers -> {
+                    if (!headers.status().isSuccess()) {
+                        remove(id);
+                    }
+                })
+                .subscribe(resumable, SubscriptionOption.NOTIFY_CANCELLATION);
         return response == null ? notFound() : response;
     }
 
@@ -120,8 +128,9 @@ public final class ResumableStreamRegistry {
                 "stream_not_found");
     }
 
-    private synchronized @Nullable ResumableStream find(String id) {
-        return streams.get(id);
+    private @Nullable ResumableStream find(String id) {
+        Entry entry = streams.get(id);
+        return entry == null ? null : entry.stream();
     }
 
     private void cancelIfAbandoned(String id) {
@@ -132,8 +141,11 @@ public final class ResumableStreamRegistry {
         }
     }
 
-    private synchronized void remove(String id) {
-        streams.remove(id);
+    private void remove(String id) {
+        Entry entry = streams.remove(id);
+        if (entry != null) {
+            entry.place().close();
+        }
     }
 
     private void schedule(long millis, Runnable task) {

@@ -11,8 +11,17 @@ public final class GatewayLimits {
     /** The size of a request that may have images; over HTTP, a larger one gets status 413. */
     public static final int MAX_REQUEST_BYTES = 32 * 1024 * 1024;
 
-    /** The size of any other HTTP request body. */
+    /** The size of any other request to a model. */
     public static final int MAX_TEXT_REQUEST_BYTES = 8 * 1024 * 1024;
+
+    /** The size of a request about accounts, governance or the pool itself. */
+    public static final int MAX_ADMIN_REQUEST_BYTES = 256 * 1024;
+
+    /** A body up to this size costs little more to parse than to receive. */
+    public static final int SMALL_BODY_BYTES = 8 * 1024;
+
+    /** Larger bodies of one account that are parsed and then refused. */
+    public static final int MAX_REFUSED_BYTES_PER_MINUTE = 16 * 1024 * 1024;
 
     /** Memory that a request may hold without drawing on any budget. */
     public static final int UNMETERED_REQUEST_BYTES = 32 * 1024;
@@ -143,6 +152,9 @@ public final class GatewayLimits {
 
     /** Rules in the grammar generated from a JSON schema. */
     public static final int MAX_SCHEMA_RULES = 512;
+
+    /** How often a schema's reference is followed anew, after unsupported alternatives. */
+    public static final int MAX_REFERENCE_EXPANSIONS = 8;
 
     /** The nesting depth of a schema, following references. */
     public static final int MAX_SCHEMA_DEPTH = 128;

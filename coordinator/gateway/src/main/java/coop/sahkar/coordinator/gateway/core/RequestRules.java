@@ -3,11 +3,11 @@ package coop.sahkar.coordinator.gateway.core;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ExtendedSampling;
-import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
+import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
 import coop.sahkar.proto.v1.ChatImage;
@@ -275,9 +275,7 @@ public final class RequestRules {
         String grammar = request.getSampling().getGrammar();
         boolean hasTools = request.getChat().getToolsCount() > 0;
         return (hasTools ? Grammar.faultWithTools(grammar) : Grammar.fault(grammar))
-                .map(error ->
-                        Problem.inField(
-                                "response_format", "The grammar " + error + "; simplify it."))
+                .map(error -> Problem.inField("response_format", "The grammar " + error + "."))
                 .orElse(null);
     }
 

@@ -7,10 +7,12 @@ import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.proto.Limits;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.SequencedMap;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -28,8 +30,12 @@ public final class SchemaGrammar {
     private final JsonNode rootSchema;
     private final String rootPath;
     private final String prefix;
-    private final Map<String, String> rules = new LinkedHashMap<>();
-    private final Map<String, String> references = new LinkedHashMap<>();
+    private final SequencedMap<String, String> rules = new LinkedHashMap<>();
+    private final SequencedMap<String, String> references = new LinkedHashMap<>();
+
+    /** Not undone with an alternative, since nested alternatives would multiply the work. */
+    private final IdentityHashMap<JsonNode, Integer> expansions = new IdentityHashMap<>();
+
     private int depth;
     private final Set<String> expandingRefs = new LinkedHashSet<>();
 
@@ -160,6 +166,11 @@ public final class SchemaGrammar {
             return known;
         }
         JsonNode target = resolve(pointer, path);
+        if (expansions.merge(target, 1, Integer::sum) > GatewayLimits.MAX_REFERENCE_EXPANSIONS) {
+            throw new InvalidRequestException(
+                    rootPath,
+                    path + ": the schema has too many unsupported alternatives; remove them.");
+        }
         // Name the rule before building its body, so that schemas can be recursive.
         String name = addRule("", path);
         references.put(pointer, name);
@@ -241,21 +252,25 @@ public final class SchemaGrammar {
 
     /** Builds the rule for one alternative, and undoes all changes if it is unsupported. */
     private String ruleOrRollBack(JsonNode schema, String path) {
-        Map<String, String> rulesBefore = new LinkedHashMap<>(rules);
-        Map<String, String> referencesBefore = new LinkedHashMap<>(references);
+        int rulesBefore = rules.size();
+        int referencesBefore = references.size();
         Set<String> expandingBefore = new LinkedHashSet<>(expandingRefs);
         int depthBefore = depth;
         try {
             return rule(schema, path);
         } catch (InvalidRequestException unsupported) {
-            rules.clear();
-            rules.putAll(rulesBefore);
-            references.clear();
-            references.putAll(referencesBefore);
+            truncate(rules, rulesBefore);
+            truncate(references, referencesBefore);
             expandingRefs.clear();
             expandingRefs.addAll(expandingBefore);
             depth = depthBefore;
             throw unsupported;
+        }
+    }
+
+    private static void truncate(SequencedMap<String, String> map, int size) {
+        while (map.size() > size) {
+            map.pollLastEntry();
         }
     }
 

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.accounts.CacheOptions;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
+import coop.sahkar.coordinator.gateway.core.Shares;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import io.netty.util.AttributeKey;
 import java.util.List;
@@ -97,6 +98,20 @@ public final class Callers {
     /** Returns a request's caller; empty if its key was refused or not checked. */
     public static Optional<Caller> find(ServiceRequestContext context) {
         return Optional.ofNullable(context.attr(CALLER));
+    }
+
+    /** Returns what a request counts against: its caller's account, or else its network. */
+    public static String accountOrAddress(ServiceRequestContext context) {
+        return find(context)
+                .map(Caller::account)
+                .orElseGet(() -> ApiKeyAuthenticator.network(ClientAddresses.of(context)));
+    }
+
+    /** Opens a lease for a request, which may have no caller. */
+    public static Shares.Lease lease(Shares shares, ServiceRequestContext context) {
+        return find(context)
+                .map(shares::open)
+                .orElseGet(() -> shares.open(accountOrAddress(context), false));
     }
 
     /** Returns the API key that a request carries, valid or not; empty if there is none. */

@@ -76,10 +76,11 @@ public final class HttpErrorHandler implements ServerErrorHandler {
             case 404 -> NOT_FOUND_MESSAGE;
             case 408 -> "The request took too long to arrive; send it again.";
             case 413 ->
-                    "The request is too large: a chat may have %d bytes, and any other request %d."
+                    "The request is too large: a chat may have %d bytes, another request to a model %d, and any other %d."
                             .formatted(
                                     GatewayLimits.MAX_REQUEST_BYTES,
-                                    GatewayLimits.MAX_TEXT_REQUEST_BYTES);
+                                    GatewayLimits.MAX_TEXT_REQUEST_BYTES,
+                                    GatewayLimits.MAX_ADMIN_REQUEST_BYTES);
             case 500 -> "The gateway failed; see its log for details. Try again.";
             default -> "The request was refused: " + status.reasonPhrase() + ".";
         };

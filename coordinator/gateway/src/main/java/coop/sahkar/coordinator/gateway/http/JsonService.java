@@ -59,7 +59,8 @@ public abstract class JsonService implements HttpService {
                 TimeoutMode.EXTEND, data.length() / GatewayLimits.MIN_BODY_BYTES_PER_MILLI);
     }
 
-    private int maxBodyBytes() {
+    /** The largest body, after decompression. */
+    protected int maxBodyBytes() {
         return acceptsImages()
                 ? GatewayLimits.MAX_REQUEST_BYTES
                 : GatewayLimits.MAX_TEXT_REQUEST_BYTES;
@@ -112,6 +113,11 @@ public abstract class JsonService implements HttpService {
 
     private HttpResponse restrictAndHandle(
             ServiceRequestContext context, AggregatedHttpRequest request) {
+        try {
+            RefusedBodies.admit(context, request.content().length());
+        } catch (InvalidRequestException limited) {
+            return ApiDialect.of(context.path()).errorResponse(limited.problem());
+        }
         return RequestMemory.of(context)
                 .withWorkingMemory(
                         (long) PARSING_COPIES * request.content().length(),

@@ -7,6 +7,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.Shares;
 import io.netty.util.AttributeKey;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
@@ -16,9 +17,9 @@ import java.util.function.Supplier;
  * Bounds the heap that requests take together. Thread-safe.
  *
  * <p>A request holds its body and its decoded images until its response ends, which can take
- * minutes, so one that finds no capacity is refused. Its first megabytes have a budget of their
- * own, so that photos cannot crowd out text. Parsing a body and decoding an image need more memory,
- * but only briefly, so they wait for it.
+ * minutes, so one that finds no capacity in its account's {@linkplain Shares share} is refused. Its
+ * first megabytes have a budget of their own, so that photos cannot crowd out text. Parsing a body
+ * and decoding an image need more memory, but only briefly, so they wait for it.
  */
 public final class RequestMemory {
     private static final AttributeKey<Reservation> RESERVATION =
@@ -33,8 +34,8 @@ public final class RequestMemory {
     /** The same for the part of each request up to {@link GatewayLimits#SMALL_REQUEST_BYTES}. */
     private static final int SMALL_HEAP_SHARE = 3;
 
-    private final Semaphore small;
-    private final Semaphore large;
+    private final Shares small;
+    private final Shares large;
     private final Semaphore working = new Semaphore(GatewayLimits.MAX_WORKING_BYTES, true);
 
     /** Creates a budget that suits a heap of this size, and always admits the largest request. */
@@ -43,18 +44,15 @@ public final class RequestMemory {
                 BODY_COPIES * GatewayLimits.MAX_REQUEST_BYTES
                         + GatewayLimits.MAX_DECODED_IMAGE_BYTES;
         small =
-                new Semaphore(
-                        Math.clamp(
-                                heapBytes / SMALL_HEAP_SHARE,
-                                GatewayLimits.SMALL_REQUEST_BYTES,
-                                Integer.MAX_VALUE));
-        large = new Semaphore(Math.clamp(heapBytes / HEAP_SHARE, largest, Integer.MAX_VALUE));
+                new Shares(
+                        Math.max(heapBytes / SMALL_HEAP_SHARE, GatewayLimits.SMALL_REQUEST_BYTES));
+        large = new Shares(Math.max(heapBytes / HEAP_SHARE, largest));
     }
 
     /** Gives each request its {@link Reservation}. */
     public HttpResponse serve(HttpService inner, ServiceRequestContext context, HttpRequest request)
             throws Exception {
-        Reservation reservation = new Reservation();
+        Reservation reservation = new Reservation(context);
         context.setAttr(RESERVATION, reservation);
         var _ = context.log().whenComplete().thenRun(reservation::close);
         return inner.serve(context, request);
@@ -67,9 +65,14 @@ public final class RequestMemory {
     /** The memory of one request. */
     public final class Reservation {
         private long usedBytes;
-        private int smallBytes;
-        private int largeBytes;
+        private final Shares.Lease smallBytes;
+        private final Shares.Lease largeBytes;
         private boolean closed;
+
+        private Reservation(ServiceRequestContext context) {
+            smallBytes = Callers.lease(small, context);
+            largeBytes = Callers.lease(large, context);
+        }
 
         /**
          * Reserves memory as a body arrives, so that a slow client holds only what it has sent.
@@ -95,15 +98,13 @@ public final class RequestMemory {
                         Math.clamp(usedBytes - GatewayLimits.UNMETERED_REQUEST_BYTES, 0, bytes);
                 int beyondSmall =
                         Math.clamp(usedBytes - GatewayLimits.SMALL_REQUEST_BYTES, 0, bytes);
-                acquire(small, metered - beyondSmall);
-                smallBytes += metered - beyondSmall;
-                acquire(large, beyondSmall);
-                largeBytes += beyondSmall;
+                acquire(smallBytes, metered - beyondSmall);
+                acquire(largeBytes, beyondSmall);
             }
         }
 
-        private void acquire(Semaphore budget, int bytes) {
-            if (!budget.tryAcquire(bytes)) {
+        private void acquire(Shares.Lease budget, int bytes) {
+            if (bytes > 0 && !budget.tryAdd(bytes)) {
                 close(); // at once, so that other bodies in transit can complete
                 throw new InvalidRequestException(Problems.tooManyLargeRequests());
             }
@@ -125,10 +126,8 @@ public final class RequestMemory {
 
         private synchronized void close() {
             closed = true;
-            small.release(smallBytes);
-            large.release(largeBytes);
-            smallBytes = 0;
-            largeBytes = 0;
+            smallBytes.close();
+            largeBytes.close();
         }
     }
 }

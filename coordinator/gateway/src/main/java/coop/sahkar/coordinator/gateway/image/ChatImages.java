@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.coordinator.gateway.core.Problems;
+import coop.sahkar.coordinator.gateway.core.Shares;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
@@ -25,7 +26,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -58,7 +58,7 @@ public final class ChatImages {
 
     private final GenerationRunner runner;
     private final ImageCache cache;
-    private final Semaphore pending = new Semaphore(GatewayLimits.MAX_DECODING_REQUESTS);
+    private final Shares pending = new Shares(GatewayLimits.MAX_DECODING_REQUESTS);
     private final Striped<Lock> accountLocks = Striped.lock(ACCOUNT_LOCKS);
     private final Executor decoder =
             new ThreadPoolExecutor(
@@ -163,9 +163,10 @@ public final class ChatImages {
                 }
                 return result();
             }
-            if (!pending.tryAcquire()) {
-                throw new InvalidRequestException(Problems.tooManyLargeRequests());
-            }
+            Shares.Lease place =
+                    pending.tryAcquire(Callers.of(context))
+                            .orElseThrow(() ->
+                                    new InvalidRequestException(Problems.tooManyLargeRequests()));
             Lock turn = accountLocks.get(Callers.of(context).account());
             turn.lock();
             try {
@@ -177,7 +178,7 @@ public final class ChatImages {
                         "This coordinator cannot decode images; its operator must run it on a Java runtime with the module java.desktop.");
             } finally {
                 turn.unlock();
-                pending.release();
+                place.close();
             }
         }
 

@@ -5,11 +5,11 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher.Call;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
@@ -73,12 +73,13 @@ public final class LlamaServerService extends JsonService {
                             false,
                             RequestIds.of(context),
                             random.nextLong(1, Long.MAX_VALUE));
-            OpenAiRequest request =
-                    dispatcher
-                            .aliases()
-                            .select(parsed.withAdjusted(adjusted), Callers.of(context), DEFAULTS);
-            LlamaServerFormat format = new LlamaServerFormat(request, fields, pool.time());
-            return dispatcher.start(request, format, Callers.of(context));
+            return dispatcher.start(
+                    new Call(
+                            parsed.withAdjusted(adjusted),
+                            DEFAULTS,
+                            false,
+                            request -> new LlamaServerFormat(request, fields, pool.time())),
+                    context);
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         }

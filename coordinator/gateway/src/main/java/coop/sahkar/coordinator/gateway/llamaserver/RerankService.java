@@ -135,42 +135,40 @@ public final class RerankService extends JsonService {
                     "instruction",
                     "instruction is not supported by this model, whose prompt is fixed; leave it out.");
         }
-        Function<List<String>, HttpResponse> score =
-                texts -> {
-                    List<GenerateRequest> requests =
-                            encoder
-                                    ? EmbeddingBatch.encoderRuns(
-                                            batchTemplate(model, query, limits, requestId), texts)
-                                    : texts.stream()
-                                            .map(text ->
-                                                    scoringRequest(
-                                                            model,
-                                                            instruction,
-                                                            query,
-                                                            text,
-                                                            requestId))
-                                            .toList();
-                    validate(requests, field);
-                    return CompletionHeaders.withAdjusted(
-                            dispatcher.startEmbeddings(
-                                    requests,
-                                    extractor(field, encoder),
-                                    caller,
-                                    formatResult,
-                                    formatError),
-                            adjusted);
-                };
-        return encoder
-                ? score.apply(documents)
-                : HttpResponse.of(
-                        new ContextTruncator(dispatcher.runner())
-                                .truncateTexts(model, documents, limits.maxTokens(), caller)
-                                .thenApply(score)
-                                .exceptionally(thrown ->
-                                        formatError.apply(InvalidRequestException.unwrap(thrown))));
+        if ((long) documents.size() * (query.length() + instruction.length())
+                > GatewayLimits.MAX_REQUEST_BYTES) {
+            throw new InvalidRequestException(
+                    "query",
+                    "query is too long to be compared with so many documents; shorten it, or send fewer.");
+        }
+        Function<List<String>, List<GenerateRequest>> toRequests =
+                texts ->
+                        encoder
+                                ? EmbeddingBatch.encoderRuns(
+                                        batchTemplate(model, query, limits, requestId), texts)
+                                : texts.stream()
+                                        .map(text ->
+                                                scoringRequest(
+                                                        model, instruction, query, text, requestId))
+                                        .toList();
+        int maxTokens =
+                encoder ? Integer.MAX_VALUE : limits.maxTokens(); // an encoder truncates itself
+        return CompletionHeaders.withAdjusted(
+                dispatcher.startEmbeddings(
+                        toRequests.apply(documents),
+                        () ->
+                                new ContextTruncator(dispatcher.runner())
+                                        .truncateTexts(model, documents, maxTokens, caller)
+                                        .thenApply(
+                                                texts -> validated(toRequests.apply(texts), field)),
+                        extractor(field, encoder),
+                        caller,
+                        formatResult,
+                        formatError),
+                adjusted);
     }
 
-    private static void validate(List<GenerateRequest> requests, String field) {
+    private static List<GenerateRequest> validated(List<GenerateRequest> requests, String field) {
         int index = 0;
         for (GenerateRequest request : requests) {
             Problem problem = RequestRules.check(request);
@@ -183,6 +181,7 @@ public final class RerankService extends JsonService {
             }
             index += Math.max(1, request.getBatch().getTextsCount());
         }
+        return requests;
     }
 
     private static EmbeddingBatch.Extractor extractor(String field, boolean encoder) {

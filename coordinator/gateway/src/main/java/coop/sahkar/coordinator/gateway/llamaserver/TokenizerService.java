@@ -8,7 +8,7 @@ import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
-import coop.sahkar.coordinator.gateway.completion.RateLimiter;
+import coop.sahkar.coordinator.gateway.completion.Permit;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -67,43 +67,30 @@ public final class TokenizerService extends JsonService {
 
     @Override
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
-        return HttpResponse.of(
-                dispatcher
-                        .rateLimiter()
-                        .acquireWithoutSession(Callers.of(context))
-                        .thenCompose(decision ->
-                                answer(context, httpRequest, decision)
-                                        .thenApply(response ->
-                                                decision.headers()
-                                                        .applyTo(
-                                                                dispatcher.withServedBy(
-                                                                        Callers.of(context),
-                                                                        response)))));
-    }
-
-    private CompletableFuture<HttpResponse> answer(
-            ServiceRequestContext context,
-            AggregatedHttpRequest httpRequest,
-            RateLimiter.Decision decision) {
-        if (decision instanceof RateLimiter.Decision.Rejected(Problem problem, var _)) {
-            return CompletableFuture.completedFuture(errorResponse(problem));
-        }
+        Caller caller = Callers.of(context);
+        JsonFields fields;
         try {
-            JsonFields fields =
+            fields =
                     dispatcher
                             .runner()
                             .models()
                             .parseWithDefaultModel(httpRequest.content().array());
-            return operation == Operation.DETOKENIZE
-                    ? detokenize(fields, Callers.of(context))
-                    : tokenize(context, fields);
         } catch (InvalidRequestException invalid) {
-            return CompletableFuture.completedFuture(errorResponse(invalid.problem()));
+            return errorResponse(invalid.problem());
         }
+        return dispatcher.withServedBy(
+                caller,
+                dispatcher.admit(
+                        dispatcher.rateLimiter().acquireWithoutSession(caller),
+                        TokenizerService::errorResponse,
+                        permit ->
+                                operation == Operation.DETOKENIZE
+                                        ? detokenize(fields, caller, permit)
+                                        : tokenize(context, fields, permit)));
     }
 
     private CompletableFuture<HttpResponse> tokenize(
-            ServiceRequestContext context, JsonFields fields) {
+            ServiceRequestContext context, JsonFields fields, Permit permit) {
         String model = fields.text("model", "");
         List<String> adjusted = UnsupportedParameters.check(fields, Endpoint.TOKENIZE);
         boolean llamaFormat = fields.has("content");
@@ -132,10 +119,8 @@ public final class TokenizerService extends JsonService {
                 .decode(context, model, request.getChat(), "messages")
                 .thenApply(chat -> request.hasChat() ? request.setChat(chat) : request)
                 .thenCompose(decoded -> tokenizer.tokenize(model, Callers.of(context), decoded))
-                .thenApply(reply ->
-                        reply.hasProblem()
-                                ? errorResponse(Wire.fromWire(reply.getProblem()))
-                                : Json.response(200, tokenizeJson(reply, llamaFormat, model)))
+                .thenApply(permit::settleTokenized)
+                .thenApply(reply -> Json.response(200, tokenizeJson(reply, llamaFormat, model)))
                 .thenApply(response -> CompletionHeaders.withAdjusted(response, adjusted));
     }
 
@@ -198,7 +183,8 @@ public final class TokenizerService extends JsonService {
         return json;
     }
 
-    private CompletableFuture<HttpResponse> detokenize(JsonFields fields, Caller caller) {
+    private CompletableFuture<HttpResponse> detokenize(
+            JsonFields fields, Caller caller, Permit permit) {
         String model = fields.text("model", "");
         JsonNode tokens = fields.get("tokens");
         if (tokens == null || !tokens.isArray()) {
@@ -214,10 +200,13 @@ public final class TokenizerService extends JsonService {
         }
         return tokenizer
                 .detokenize(model, caller, request)
-                .thenApply(reply ->
-                        reply.hasProblem()
-                                ? errorResponse(Wire.fromWire(reply.getProblem()))
-                                : Json.response(200, detokenizeJson(reply)));
+                .thenApply(reply -> {
+                    if (reply.hasProblem()) {
+                        throw new InvalidRequestException(Wire.fromWire(reply.getProblem()));
+                    }
+                    permit.settleTokenized(tokens.size());
+                    return Json.response(200, detokenizeJson(reply));
+                });
     }
 
     private static ObjectNode detokenizeJson(DetokenizeReply reply) {

@@ -7,6 +7,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher.Call;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.core.ModelResolver;
@@ -99,38 +100,33 @@ public final class OllamaService extends JsonService {
         if (OllamaRequests.isLoadOnly(fields, operation == Operation.CHAT)) {
             return load(fields, model, Callers.of(context));
         }
-        Caller caller = Callers.of(context);
         ModelResolver models = dispatcher.runner().models();
         String name = modelName(fields);
         OllamaContext conversation =
                 operation == Operation.CHAT ? null : OllamaRequests.readContext(fields);
-        OpenAiRequest request =
-                dispatcher
-                        .aliases()
-                        .select(
-                                OllamaRequests.read(
-                                        fields,
-                                        operation == Operation.CHAT,
-                                        conversation,
-                                        models.aliasModels(name).size() > 1
-                                                ? name
-                                                : model.getModelId(),
-                                        RequestIds.of(context),
-                                        random.nextLong(1, Long.MAX_VALUE)),
-                                caller,
-                                OllamaRequests.DEFAULTS);
-        OllamaFormat format =
-                new OllamaFormat(
+        OpenAiRequest parsed =
+                OllamaRequests.read(
+                        fields,
                         operation == Operation.CHAT,
-                        ModelNames.of(request.generate().getModel()),
-                        request.callRules(),
-                        request.hidesReasoning(),
                         conversation,
-                        random.nextLong(),
-                        time);
-        return OllamaRequests.allowsTruncation(fields)
-                ? dispatcher.startTruncating(request, format, caller)
-                : dispatcher.start(request, format, caller);
+                        models.aliasModels(name).size() > 1 ? name : model.getModelId(),
+                        RequestIds.of(context),
+                        random.nextLong(1, Long.MAX_VALUE));
+        return dispatcher.start(
+                new Call(
+                        parsed,
+                        OllamaRequests.DEFAULTS,
+                        OllamaRequests.allowsTruncation(fields),
+                        request ->
+                                new OllamaFormat(
+                                        operation == Operation.CHAT,
+                                        ModelNames.of(request.generate().getModel()),
+                                        request.callRules(),
+                                        request.hidesReasoning(),
+                                        conversation,
+                                        random.nextLong(),
+                                        time)),
+                context);
     }
 
     /** Loads the model and responds when it is ready, or unloads it if the keep-alive is zero. */

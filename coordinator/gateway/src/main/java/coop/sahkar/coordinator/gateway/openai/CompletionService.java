@@ -6,6 +6,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.ApiFormat;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher.Call;
 import coop.sahkar.coordinator.gateway.completion.ProgressEvents;
 import coop.sahkar.coordinator.gateway.completion.PromptProgress;
 import coop.sahkar.coordinator.gateway.completion.ResumableFormat;
@@ -13,20 +14,18 @@ import coop.sahkar.coordinator.gateway.completion.ResumableStreamRegistry;
 import coop.sahkar.coordinator.gateway.completion.ResumeTokens;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.forward.Forwarder;
-import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.HiddenRoutes;
-import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
 import coop.sahkar.coordinator.gateway.http.RequestIds;
-import coop.sahkar.coordinator.gateway.request.EchoResolver;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
-import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.v1.StreamMark;
 import coop.sahkar.proto.v1.StreamPlace;
 import java.security.SecureRandom;
 import java.util.HexFormat;
+import java.util.function.Function;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
@@ -38,7 +37,6 @@ public final class CompletionService extends JsonService {
     private final ResumeTokens resumeTokens;
     private final Forwarder forwarder;
     private final boolean chat;
-    private final EchoResolver echoResolver;
 
     public CompletionService(
             CompletionDispatcher dispatcher,
@@ -52,9 +50,6 @@ public final class CompletionService extends JsonService {
                         dispatcher.runner().pool(), dispatcher.runner().time()::unixMillis);
         this.dispatcher = dispatcher;
         this.chat = chat;
-        GenerationRunner runner = dispatcher.runner();
-        this.echoResolver =
-                new EchoResolver(new TokenizerClient(runner), runner.pool()::defaultMaxTokens);
     }
 
     @Override
@@ -81,7 +76,7 @@ public final class CompletionService extends JsonService {
         if (lastEventId != null && !lastEventId.isEmpty()) {
             HttpResponse resumed = streams.resume(lastEventId);
             return resumed == null
-                    ? resumeFromToken(context, httpRequest, caller, rawRequest, lastEventId)
+                    ? resumeFromToken(context, httpRequest, rawRequest, lastEventId)
                     : resumed;
         }
         long seed = random.nextLong(1, Long.MAX_VALUE);
@@ -98,24 +93,22 @@ public final class CompletionService extends JsonService {
                         ? new ProgressEvents(
                                 dispatcher.workerNames(caller), dispatcher.machineNames(caller))
                         : null;
-        OpenAiRequest request = select(context, read(context, rawRequest.body(), seed));
-        if (request.prompts().echo()) {
-            return HttpResponse.of(
-                    echoResolver
-                            .resolve(request, caller)
-                            .thenApply(echoed ->
-                                    dispatcher.start(
-                                            echoed, format(echoed, identity, null), caller))
-                            .exceptionally(thrown ->
-                                    OpenAiErrors.response(InvalidRequestException.unwrap(thrown))));
-        }
-        return resumable && request.stream()
-                ? streams.register(
-                        dispatcher.start(
+        OpenAiRequest request = read(context, rawRequest.body(), seed);
+        return resumable && request.stream() && !request.prompts().echo()
+                ? startResumable(context, request, rawRequest, identity, null)
+                : dispatcher.start(
+                        call(
                                 request,
-                                resumableFormat(request, caller, rawRequest, identity, null),
-                                caller))
-                : dispatcher.start(request, format(request, identity, progressEvents), caller);
+                                selected ->
+                                        format(
+                                                selected,
+                                                identity,
+                                                request.prompts().echo() ? null : progressEvents)),
+                        context);
+    }
+
+    private static Call call(OpenAiRequest request, Function<OpenAiRequest, ApiFormat> format) {
+        return new Call(request, ModelDefaults.NONE, false, format);
     }
 
     private OpenAiRequest read(ServiceRequestContext context, byte[] body, long seed) {
@@ -126,21 +119,17 @@ public final class CompletionService extends JsonService {
                 seed);
     }
 
-    private OpenAiRequest select(ServiceRequestContext context, OpenAiRequest request) {
-        return dispatcher.aliases().select(request, Callers.of(context));
-    }
-
-    /** Returns the generation request whose prompt tokens are to be counted. */
-    public GenerateRequest requestToCount(
-            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
-        return select(context, read(context, httpRequest.content().array(), 1)).generate();
+    /** Parses a request whose prompt tokens are to be counted. */
+    public Call read(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+        return call(
+                read(context, httpRequest.content().array(), 1),
+                selected -> format(selected, StreamMark.getDefaultInstance(), null));
     }
 
     /** Resumes a stream that another coordinator started. */
     private HttpResponse resumeFromToken(
             ServiceRequestContext context,
             AggregatedHttpRequest httpRequest,
-            Caller caller,
             ResumeTokens.RawRequest rawRequest,
             String lastEventId) {
         ResumeTokens.ResumeState state =
@@ -154,15 +143,23 @@ public final class CompletionService extends JsonService {
         }
         StreamMark identity = state.token();
         OpenAiRequest request =
-                select(
-                        context,
-                        read(context, rawRequest.body(), identity.getSeed())
-                                .withResume(state.resume()));
-        return streams.register(
-                dispatcher.start(
+                read(context, rawRequest.body(), identity.getSeed()).withResume(state.resume());
+        return startResumable(context, request, rawRequest, identity, state.position());
+    }
+
+    private HttpResponse startResumable(
+            ServiceRequestContext context,
+            OpenAiRequest request,
+            ResumeTokens.RawRequest rawRequest,
+            StreamMark identity,
+            @Nullable StreamPlace position) {
+        Caller caller = Callers.of(context);
+        Call call =
+                call(
                         request,
-                        resumableFormat(request, caller, rawRequest, identity, state.position()),
-                        caller));
+                        selected ->
+                                resumableFormat(selected, caller, rawRequest, identity, position));
+        return streams.register(caller, () -> dispatcher.start(call, context));
     }
 
     /** Returns a format that adds resume tokens to event ids, if the request supports that. */

@@ -3,17 +3,16 @@ package coop.sahkar.coordinator.gateway.openai;
 import com.linecorp.armeria.common.AggregatedHttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
-import coop.sahkar.coordinator.gateway.completion.RateLimiter;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.ApiDialect;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.JsonService;
-import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.TokenizeReply;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import java.util.concurrent.CompletableFuture;
 
@@ -28,11 +27,12 @@ public final class TokenCountService extends JsonService {
     @FunctionalInterface
     public interface RequestParser {
         /**
-         * Returns the generation request.
+         * Returns the request.
          *
          * @throws InvalidRequestException for the first error found
          */
-        GenerateRequest read(ServiceRequestContext context, AggregatedHttpRequest httpRequest);
+        CompletionDispatcher.Call read(
+                ServiceRequestContext context, AggregatedHttpRequest httpRequest);
     }
 
     /**
@@ -60,29 +60,29 @@ public final class TokenCountService extends JsonService {
     public HttpResponse handle(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         ApiDialect dialect = ApiDialect.of(context.path());
         try {
-            GenerateRequest request = parser.read(context, httpRequest);
-            return HttpResponse.of(
-                    dispatcher
-                            .rateLimiter()
-                            .acquireWithoutSession(Callers.of(context))
-                            .thenCompose(decision ->
-                                    decision
-                                                    instanceof
-                                                    RateLimiter.Decision.Rejected(
-                                                            Problem problem,
-                                                            var _)
-                                            ? CompletableFuture.completedFuture(
-                                                    dialect.errorResponse(problem))
-                                            : countTokens(context, request, dialect))
-                            .thenApply(response ->
-                                    dispatcher.withServedBy(Callers.of(context), response)));
+            CompletionDispatcher.Call call = parser.read(context, httpRequest);
+            Caller caller = Callers.of(context);
+            return dispatcher.withServedBy(
+                    caller,
+                    dispatcher.admit(
+                            dispatcher.rateLimiter().acquireWithoutSession(caller),
+                            dialect::errorResponse,
+                            permit ->
+                                    dispatcher
+                                            .aliases()
+                                            .select(call.request(), caller, call.defaults())
+                                            .thenCompose(selected ->
+                                                    tokenize(context, selected.generate()))
+                                            .thenApply(permit::settleTokenized)
+                                            .thenApply(
+                                                    reply -> toResponse(reply.getTokensCount()))));
         } catch (InvalidRequestException invalid) {
             return dialect.errorResponse(invalid.problem());
         }
     }
 
-    private CompletableFuture<HttpResponse> countTokens(
-            ServiceRequestContext context, GenerateRequest request, ApiDialect dialect) {
+    private CompletableFuture<TokenizeReply> tokenize(
+            ServiceRequestContext context, GenerateRequest request) {
         return dispatcher
                 .images()
                 .decode(context, request.getModel(), request.getChat(), "")
@@ -90,11 +90,7 @@ public final class TokenCountService extends JsonService {
                         tokenizer.tokenize(
                                 request.getModel(),
                                 Callers.of(context),
-                                TokenizeRequest.newBuilder().setChat(chat)))
-                .thenApply(reply ->
-                        reply.hasProblem()
-                                ? dialect.errorResponse(Wire.fromWire(reply.getProblem()))
-                                : toResponse(reply.getTokensCount()));
+                                TokenizeRequest.newBuilder().setChat(chat)));
     }
 
     private HttpResponse toResponse(int tokens) {

@@ -51,22 +51,21 @@ public final class AliasSelector {
     }
 
     /**
-     * Returns the request with the selected model's name and defaults. Blocks while heads are
-     * asked.
+     * Returns the request with the selected model's name and defaults.
+     *
+     * @param dialect the API's own defaults, which rank below the model's
      */
-    public OpenAiRequest select(OpenAiRequest request, Caller caller) {
-        return select(request, caller, ModelDefaults.NONE);
-    }
-
-    /** The same for an API with its own defaults, which rank below the model's. */
-    public OpenAiRequest select(OpenAiRequest request, Caller caller, ModelDefaults dialect) {
+    public CompletableFuture<OpenAiRequest> select(
+            OpenAiRequest request, Caller caller, ModelDefaults dialect) {
         List<GenerateRequest> prompts = new ArrayList<>(List.of(request.generate()));
         prompts.addAll(request.prompts().others());
         GenerateRequest longest =
                 Collections.max(prompts, Comparator.comparingLong(RequestRules::maxPromptTokens));
-        OpenAiRequest selected =
-                request.withModel(
-                        selectName(longest, request.prompts().fillInMiddle(), caller).join());
+        return selectName(longest, request.prompts().fillInMiddle(), caller)
+                .thenApply(name -> applyDefaults(request.withModel(name), dialect));
+    }
+
+    private OpenAiRequest applyDefaults(OpenAiRequest selected, ModelDefaults dialect) {
         SamplingDefaults defaults = defaults(selected.generate(), dialect);
         List<String> adjusted = new ArrayList<>();
         return selected.mapPrompts(single -> defaults.apply(single, adjusted))

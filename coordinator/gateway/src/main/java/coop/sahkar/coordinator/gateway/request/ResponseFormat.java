@@ -2,10 +2,10 @@ package coop.sahkar.coordinator.gateway.request;
 
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
-import coop.sahkar.coordinator.gateway.grammar.GrammarValidator;
 import coop.sahkar.coordinator.gateway.grammar.SchemaGrammar;
 import coop.sahkar.coordinator.gateway.grammar.SchemaRelaxer;
-import coop.sahkar.proto.Grammar;
+import coop.sahkar.proto.grammar.Grammar;
+import coop.sahkar.proto.grammar.GrammarException;
 import java.util.List;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -87,17 +87,15 @@ public final class ResponseFormat {
             return "";
         }
         String stripped = COMMENTS.matcher(grammar).replaceAll("$1");
-        if (!stripped.matches("(?s)(.*\\n)?\\s*root\\s*::=.*")) {
-            throw new InvalidRequestException(path, path + " must have a rule named root.");
-        }
         Grammar.fault(stripped)
-                .ifPresent(error -> {
-                    throw new InvalidRequestException(path, path + " " + error + "; simplify it.");
-                });
-        GrammarValidator.findError(stripped)
                 .ifPresent(error -> {
                     throw new InvalidRequestException(path, path + " " + error + ".");
                 });
+        try {
+            Grammar.parse(stripped, Grammar.ROOT, _ -> 0); // only a worker knows the model's tokens
+        } catch (GrammarException e) {
+            throw new InvalidRequestException(path, path + " " + e.getMessage() + ".");
+        }
         return stripped;
     }
 

@@ -6,12 +6,14 @@ import coop.sahkar.coordinator.gateway.core.MessageContent;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.v1.ChatImage;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -19,8 +21,9 @@ import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Stores {@code /v1/responses} responses in memory for {@link
- * GatewayLimits#STORED_RESPONSE_TTL_MILLIS}, so that callers can continue from them. The oldest are
- * evicted first. If an entry is lost, the caller must resend the conversation.
+ * GatewayLimits#STORED_RESPONSE_TTL_MILLIS}, so that callers can continue from them. When it is
+ * full, the account that holds most loses its oldest. If an entry is lost, the caller must resend
+ * the conversation.
  *
  * <p>Each turn of an agent repeats the turns before it, so an account's equal messages are stored
  * once. Thread-safe.
@@ -46,7 +49,13 @@ public final class ResponseStore {
             List<SharedMessage> shared,
             int bytes,
             long imageBytes,
-            long expiresAtMillis) {}
+            long expiresAtMillis) {
+
+        /** Its own bytes, and its part of those that it shares. */
+        long shareOfBytes() {
+            return bytes + shared.stream().mapToLong(one -> one.bytes / one.references).sum();
+        }
+    }
 
     private static final class SharedMessage {
         final String key;
@@ -78,15 +87,14 @@ public final class ResponseStore {
         entries.put(id, entry);
         bytes += entry.bytes();
         imageBytes += images;
-        for (String oldest : images == 0 ? List.<String>of() : List.copyOf(entries.keySet())) {
-            if (imageBytes > GatewayLimits.MAX_STORED_IMAGE_BYTES
-                    && Objects.requireNonNull(entries.get(oldest)).imageBytes() > 0) {
-                evict(oldest);
-            }
+        while (imageBytes > GatewayLimits.MAX_STORED_IMAGE_BYTES) {
+            evictFromLargestAccount(Entry::imageBytes);
         }
-        while (entries.size() > GatewayLimits.MAX_STORED_RESPONSES
-                || bytes > GatewayLimits.MAX_RESPONSE_STORE_BYTES) {
-            evict(entries.keySet().iterator().next());
+        while (bytes > GatewayLimits.MAX_RESPONSE_STORE_BYTES) {
+            evictFromLargestAccount(Entry::shareOfBytes);
+        }
+        while (entries.size() > GatewayLimits.MAX_STORED_RESPONSES) {
+            evictFromLargestAccount(_ -> 1);
         }
         return true;
     }
@@ -172,6 +180,24 @@ public final class ResponseStore {
             evict(id);
         }
         return found;
+    }
+
+    /** Evicts the oldest entry of some size, of the account whose entries are largest in total. */
+    private void evictFromLargestAccount(ToLongFunction<Entry> size) {
+        Map<String, Long> totals = new HashMap<>();
+        Map<String, String> oldest = new HashMap<>();
+        entries.forEach((id, entry) -> {
+            long own = size.applyAsLong(entry);
+            if (own > 0) {
+                totals.merge(entry.stored().account(), own, Long::sum);
+                oldest.putIfAbsent(entry.stored().account(), id);
+            }
+        });
+        evict(
+                Objects.requireNonNull(
+                        oldest.get(
+                                Collections.max(totals.entrySet(), Map.Entry.comparingByValue())
+                                        .getKey())));
     }
 
     private void evict(String id) {

@@ -9,6 +9,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.ServedBy;
 import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
+import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher.Call;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
@@ -22,7 +23,6 @@ import coop.sahkar.coordinator.gateway.request.ReasoningCipher;
 import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
 import java.util.List;
@@ -113,27 +113,22 @@ public final class ResponsesService extends JsonService {
                                 .formatted(missingId),
                         null);
             }
-            ResponseRequest request = read(fields, context);
-            ResponsesFormat format = format(request, caller);
-            return ResponseRequest.allowsTruncation(fields)
-                    ? dispatcher.startTruncating(request.request(), format, caller)
-                    : dispatcher.start(request.request(), format, caller);
+            return dispatcher.start(read(fields, context), context);
         } catch (InvalidRequestException invalid) {
             return OpenAiErrors.response(invalid.problem());
         }
     }
 
-    /** Returns the generation request whose prompt tokens are to be counted. */
-    public GenerateRequest requestToCount(
-            ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
+    /** Parses a request whose prompt tokens are to be counted. */
+    public Call read(ServiceRequestContext context, AggregatedHttpRequest httpRequest) {
         Caller caller = Callers.of(context);
         JsonFields fields =
                 dispatcher.runner().models().parseWithDefaultModel(httpRequest.content().array());
         ItemReferences.resolve(fields.object(), id -> findItem(id, caller));
-        return read(fields, context).request().generate();
+        return read(fields, context);
     }
 
-    private ResponseRequest read(JsonFields fields, ServiceRequestContext context) {
+    private Call read(JsonFields fields, ServiceRequestContext context) {
         Caller caller = Callers.of(context);
         ResponseRequest parsed =
                 ResponseRequest.read(
@@ -142,7 +137,15 @@ public final class ResponsesService extends JsonService {
                         cipher,
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
-        OpenAiRequest selected = dispatcher.aliases().select(parsed.request(), caller);
+        return new Call(
+                parsed.request(),
+                ModelDefaults.NONE,
+                ResponseRequest.allowsTruncation(fields),
+                selected -> format(withSelection(parsed, fields, selected), caller));
+    }
+
+    private static ResponseRequest withSelection(
+            ResponseRequest parsed, JsonFields fields, OpenAiRequest selected) {
         fields.object().put("model", selected.generate().getModel());
         // The response repeats these fields.
         ModelDefaults.parse(selected.generate().getAppliedDefaults())

@@ -7,7 +7,7 @@ import coop.sahkar.coordinator.gateway.Caller;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
-import coop.sahkar.proto.Grammar;
+import coop.sahkar.proto.grammar.Grammar;
 import java.io.IOException;
 import java.math.BigDecimal;
 import java.math.RoundingMode;

@@ -7,6 +7,8 @@ import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import org.junit.jupiter.api.Test;
 
 class RequestMemoryTest {
@@ -15,19 +17,26 @@ class RequestMemoryTest {
     private final RequestMemory memory = new RequestMemory(4L * BUDGET_BYTES);
 
     private ServiceRequestContext request() throws Exception {
+        return request("192.0.2.1");
+    }
+
+    private ServiceRequestContext request(String visitor) throws Exception {
         ServiceRequestContext context =
-                ServiceRequestContext.of(HttpRequest.of(HttpMethod.POST, "/"));
+                ServiceRequestContext.builder(HttpRequest.of(HttpMethod.POST, "/"))
+                        .remoteAddress(new InetSocketAddress(InetAddress.ofLiteral(visitor), 1))
+                        .build();
         memory.serve((_, _) -> HttpResponse.of(200), context, context.request());
         return context;
     }
 
     @Test
-    void waitingPromptsFillTheirBudgetAndShortOnesStillPass() throws Exception {
+    void waitingPromptsFillTheirShareAndOthersStillPass() throws Exception {
         int promptBytes = 200_000;
         int metered = 2 * promptBytes - GatewayLimits.UNMETERED_REQUEST_BYTES;
         ServiceRequestContext first = request();
         RequestMemory.of(first).reserveBody(promptBytes);
-        for (int i = 1; i < 4L * BUDGET_BYTES / 3 / metered; i++) {
+        // A visitor gets a third of the budget for small requests.
+        for (int i = 1; i <= 4L * BUDGET_BYTES / 3 / 3 / metered; i++) {
             RequestMemory.of(request()).reserveBody(promptBytes);
         }
 
@@ -37,6 +46,9 @@ class RequestMemoryTest {
             RequestMemory.of(request()).reserve(GatewayLimits.UNMETERED_REQUEST_BYTES);
         }
 
+        ServiceRequestContext other = request("192.0.2.2");
+        RequestMemory.of(other).reserveBody(promptBytes);
+        end(other);
         end(first);
         RequestMemory.of(request()).reserveBody(promptBytes);
     }
