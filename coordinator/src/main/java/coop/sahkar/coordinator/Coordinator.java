@@ -3,6 +3,7 @@ package coop.sahkar.coordinator;
 import coop.sahkar.base.Release;
 import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.AuditLoop;
 import coop.sahkar.coordinator.audit.ModelFaults;
@@ -99,6 +100,7 @@ import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
@@ -217,7 +219,9 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.leaderMonitor =
                 new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
-        this.clusterMonitor = new ClusterMonitor(id, log, transport(), this::saveMembership, time);
+        this.clusterMonitor =
+                new ClusterMonitor(
+                        id, log, directory.path(), transport(), this::saveMembership, time);
         this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.peers = createPeers();
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
@@ -779,13 +783,25 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         return model == null ? ModelTask.GENERATION : ModelTask.of(model.manifest());
     }
 
-    /**
-     * Returns whether the log has a leader. Its state was applied locally before {@link #start}
-     * returned.
-     */
     @Override
-    public boolean isReady() {
-        return !log.leaderId().isEmpty();
+    public Optional<String> unreadiness() {
+        return log.stall()
+                .or(() ->
+                        log.leaderId().isEmpty()
+                                        || log.ageMillis()
+                                                > ApiKeyAuthenticator.MAX_STALENESS_MILLIS
+                                ? Optional.of(NO_LEADER)
+                                : Optional.empty())
+                .or(() ->
+                        statusView.isGenerationBroken()
+                                ? Optional.of(
+                                        "no model works, although workers have tried; 'sahkar status' shows the cause")
+                                : Optional.empty());
+    }
+
+    @Override
+    public Optional<UUID> groupId() {
+        return Optional.of(directory.identity().groupId());
     }
 
     /**

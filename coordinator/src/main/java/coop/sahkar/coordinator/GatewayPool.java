@@ -43,6 +43,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -52,6 +53,9 @@ import org.jspecify.annotations.Nullable;
  * documented otherwise.
  */
 public interface GatewayPool {
+    String NO_LEADER =
+            "the coordinators have no leader yet, or this one has not caught up; wait, and check that a majority of them runs";
+
     /** Why a pool without TLS issues no join token. */
     String NO_JOIN_TOKENS = "This pool has no certificates: a machine joins it without a token.";
 
@@ -159,8 +163,18 @@ public interface GatewayPool {
     /** Plans the well-known and the unavailable models; fails like {@link #fit}. */
     CompletableFuture<ListFitsReply> listFits();
 
-    /** True if the coordinator knows a leader and has applied all committed entries. */
-    boolean isReady();
+    /**
+     * Says why writes or generation do not work at this coordinator; empty if they do. It names no
+     * worker.
+     */
+    default Optional<String> unreadiness() {
+        return Optional.empty();
+    }
+
+    /** The id of the coordinators' Raft group; empty without one. */
+    default Optional<UUID> groupId() {
+        return Optional.empty();
+    }
 
     /** Free space on the disk that holds the coordinator's state; empty if it has no disk state. */
     OptionalLong freeDiskBytes();

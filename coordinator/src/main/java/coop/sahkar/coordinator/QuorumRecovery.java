@@ -89,7 +89,7 @@ public final class QuorumRecovery {
             state = log.finalState();
             progress.accept("trying to reach %s ...".formatted(String.join(", ", others)));
             try (RemovalMonitor gateways =
-                    new RemovalMonitor(id, group, () -> state, transport, time)) {
+                    new RemovalMonitor(id, group, directory.path(), () -> state, transport, time)) {
                 gateways.recoveryObstacle()
                         .or(log::obstacle)
                         .ifPresent(reason -> {

@@ -133,7 +133,8 @@ final class StartupSteps {
             Time time) {
         UUID group = directory.identity().groupId();
         try (RemovalMonitor removal =
-                new RemovalMonitor(options.id(), group, log::state, transport, time)) {
+                new RemovalMonitor(
+                        options.id(), group, directory.path(), log::state, transport, time)) {
             try {
                 CompletableFuture<String> removed = removal.start();
                 withQuorum(
@@ -141,6 +142,10 @@ final class StartupSteps {
                         log,
                         removed::isDone,
                         () -> log.catchUp(options.startTimeoutMillis(), removed));
+                removal.recoveryBeforeServing()
+                        .ifPresent(reason -> {
+                            throw new LogUnavailableException(reason);
+                        });
             } catch (LogUnavailableException e) {
                 String removalReason =
                         removal.checkNow(); // Ratis closes the log of a node that is no longer a

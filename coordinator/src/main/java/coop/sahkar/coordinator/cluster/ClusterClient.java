@@ -20,11 +20,13 @@ import coop.sahkar.proto.v1.JoinRequest;
 import coop.sahkar.proto.v1.RestartCommandRequest;
 import coop.sahkar.proto.v1.SegmentPart;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.slf4j.Logger;
@@ -35,6 +37,13 @@ import org.slf4j.LoggerFactory;
  */
 public final class ClusterClient {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterClient.class);
+
+    /**
+     * The trailer with which a gateway that refuses to list its members still names their group.
+     */
+    public static final Metadata.Key<String> GROUP_ID =
+            Metadata.Key.of("sahkar-group-id", Metadata.ASCII_STRING_MARSHALLER);
+
     private static final int QUERY_TIMEOUT_SECONDS = 10;
     private static final int JOIN_TIMEOUT_SECONDS = 60;
     private static final int SEGMENT_TIMEOUT_SECONDS = 120;
@@ -68,6 +77,22 @@ public final class ClusterClient {
      */
     public GroupReply group() {
         return call(QUERY_TIMEOUT_SECONDS, ClusterClient::group);
+    }
+
+    /**
+     * Queries the id of the member's Raft group, which needs no right to see the members.
+     *
+     * @throws CoordinatorException if the member does not respond
+     */
+    UUID groupId() {
+        try {
+            return UUID.fromString(group().getGroupId());
+        } catch (CoordinatorException e) {
+            return Optional.ofNullable(Status.trailersFromThrowable(e))
+                    .map(trailers -> trailers.get(GROUP_ID))
+                    .map(UUID::fromString)
+                    .orElseThrow(() -> e);
+        }
     }
 
     private static GroupReply group(ClusterGrpc.ClusterBlockingStub stub) {

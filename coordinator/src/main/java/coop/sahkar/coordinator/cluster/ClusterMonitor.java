@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.SafeDefaults;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -61,6 +62,7 @@ public final class ClusterMonitor implements AutoCloseable {
     public ClusterMonitor(
             String id,
             RatisLog log,
+            Path directory,
             Transport transport,
             Consumer<Boolean> onAloneChanged,
             Time time) {
@@ -69,7 +71,8 @@ public final class ClusterMonitor implements AutoCloseable {
         this.onAloneChanged = onAloneChanged;
         this.loop = new PeriodicTask("sahkar-cluster", time);
         this.removal =
-                new RemovalMonitor(id, log.members().view().groupId(), log::state, transport, time);
+                new RemovalMonitor(
+                        id, log.members().view().groupId(), directory, log::state, transport, time);
         var _ = log.removed().thenRun(this::onRemoved);
     }
 

@@ -2,15 +2,21 @@ package coop.sahkar.coordinator.cluster;
 
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.datafolder.CoordinatorException;
+import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupReply;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -18,7 +24,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Asks the other coordinators' gateways whether this one is still a member. One that was removed
  * while it was down would otherwise wait forever, and former members that return after a recovery
- * could form a second pool.
+ * could form a second pool. These ask without their certificates, which may be revoked, and
+ * remember a recovery in their data directories.
  */
 public final class RemovalMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RemovalMonitor.class);
@@ -27,7 +34,13 @@ public final class RemovalMonitor implements AutoCloseable {
     private static final String REJOIN =
             "to take part again, join it anew: 'sahkar coordinator join %s' with an empty --data";
 
+    private static final String REPLACED_FILE = "replaced";
+
+    /** How long a start waits for the replies; a lost machine sends none. */
+    private static final int STARTUP_WAIT_MILLIS = 3_000;
+
     private final String id;
+    private final Path replacedFile;
     private final UUID groupId;
     private final Supplier<PoolState> state;
     private final Transport transport;
@@ -42,9 +55,15 @@ public final class RemovalMonitor implements AutoCloseable {
      * @param state the local state, which lists the other coordinators
      */
     public RemovalMonitor(
-            String id, UUID groupId, Supplier<PoolState> state, Transport transport, Time time) {
+            String id,
+            UUID groupId,
+            Path directory,
+            Supplier<PoolState> state,
+            Transport transport,
+            Time time) {
         this.id = id;
         this.groupId = groupId;
+        this.replacedFile = directory.resolve(REPLACED_FILE);
         this.state = state;
         this.transport = transport;
         this.time = time;
@@ -53,14 +72,25 @@ public final class RemovalMonitor implements AutoCloseable {
 
     /** Polls for a starting coordinator; the future completes with a message if it was removed. */
     public CompletableFuture<String> start() {
+        rememberedRecovery().ifPresent(removed::complete);
         loop.start(this::checkNow, STARTING_POLL_MILLIS);
         return removed;
+    }
+
+    /**
+     * Looks for a recovery before a coordinator serves, since former members may have a majority.
+     */
+    public Optional<String> recoveryBeforeServing() {
+        return CompletableFuture.supplyAsync(this::findRecovery, Thread::startVirtualThread)
+                .completeOnTimeout(
+                        Optional.empty(), time.stretch(STARTUP_WAIT_MILLIS), TimeUnit.MILLISECONDS)
+                .join();
     }
 
     /** Polls for a running coordinator, which learns of an ordinary removal through Raft. */
     CompletableFuture<String> watchForRecovery() {
         loop.start(
-                () -> find(this::recovery).ifPresent(removed::complete),
+                () -> findRecovery().ifPresent(removed::complete),
                 0,
                 RUNNING_POLL_MILLIS,
                 TimeUnit.MILLISECONDS);
@@ -73,7 +103,7 @@ public final class RemovalMonitor implements AutoCloseable {
      */
     public String checkNow() {
         if (!removed.isDone()) {
-            find(this::removal).ifPresent(removed::complete);
+            find(this::removal).or(this::findRecovery).ifPresent(removed::complete);
         }
         return removed.getNow("");
     }
@@ -82,14 +112,30 @@ public final class RemovalMonitor implements AutoCloseable {
      * Returns a message if the pool runs without this coordinator, which must then not recover it.
      */
     public Optional<String> recoveryObstacle() {
-        return find((gateway, group) -> removal(gateway, group).or(() -> otherLeader(group)));
+        return find((gateway, group) -> removal(gateway, group).or(() -> otherLeader(group)))
+                .or(this::queryRecovery);
     }
 
     private Optional<String> find(BiFunction<String, GroupReply, Optional<String>> message) {
+        return ask(gateway ->
+                message.apply(gateway, new ClusterClient(gateway, transport, time).group()));
+    }
+
+    private Optional<String> findRecovery() {
+        return rememberedRecovery().or(this::queryRecovery);
+    }
+
+    private Optional<String> queryRecovery() {
+        return ask(gateway ->
+                recovery(
+                        gateway,
+                        new ClusterClient(gateway, transport.anonymous(), time).groupId()));
+    }
+
+    private Optional<String> ask(Function<String, Optional<String>> query) {
         for (String gateway : state.get().cluster().gatewaysExcept(id).values()) {
             try {
-                Optional<String> found =
-                        message.apply(gateway, new ClusterClient(gateway, transport, time).group());
+                Optional<String> found = query.apply(gateway);
                 if (found.isPresent()) {
                     return found;
                 }
@@ -110,15 +156,35 @@ public final class RemovalMonitor implements AutoCloseable {
                 ? Optional.of(
                         ("coordinator %s was removed from the pool; " + REJOIN)
                                 .formatted(id, gateway))
-                : recovery(gateway, group);
+                : Optional.empty();
     }
 
-    private Optional<String> recovery(String gateway, GroupReply group) {
-        return GroupIds.replaces(UUID.fromString(group.getGroupId()), groupId)
-                ? Optional.of(
-                        ("coordinator %s was removed from the pool by a recovery; " + REJOIN)
-                                .formatted(id, gateway))
-                : Optional.empty();
+    private Optional<String> recovery(String gateway, UUID group) {
+        if (!GroupIds.replaces(group, groupId)) {
+            return Optional.empty();
+        }
+        try {
+            AtomicFiles.writeString(replacedFile, groupId + "\n" + gateway + "\n");
+        } catch (IOException e) {
+            LOG.warn("{} cannot be written: {}", replacedFile, e.getMessage());
+        }
+        return Optional.of(recoveryMessage(gateway));
+    }
+
+    private Optional<String> rememberedRecovery() {
+        try {
+            List<String> lines = Files.readAllLines(replacedFile);
+            return lines.size() == 2 && lines.getFirst().equals(groupId.toString())
+                    ? Optional.of(recoveryMessage(lines.getLast()))
+                    : Optional.empty();
+        } catch (IOException _) {
+            return Optional.empty();
+        }
+    }
+
+    private String recoveryMessage(String gateway) {
+        return ("coordinator %s was removed from the pool by a recovery; " + REJOIN)
+                .formatted(id, gateway);
     }
 
     private Optional<String> otherLeader(GroupReply group) {

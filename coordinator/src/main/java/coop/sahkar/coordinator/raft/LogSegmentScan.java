@@ -49,6 +49,11 @@ record LogSegmentScan(
          * An unwritten sector before valid entries, as when a disk reorders one write's sectors.
          */
         HOLE,
+        /**
+         * A closed segment ends after a whole entry, before its name says: Ratis truncates, and
+         * then renames.
+         */
+        UNRENAMED,
         /** Damage that no interrupted write explains. */
         CORRUPT
     }
@@ -76,7 +81,8 @@ record LogSegmentScan(
             offset = entry.endOffset();
         }
         // A segment is synced before it is closed, so only an open one can be torn.
-        Tail closedTail = last == end ? Tail.CLEAN : Tail.CORRUPT;
+        Tail shortTail = offset == bytes.length && last >= first ? Tail.UNRENAMED : Tail.CORRUPT;
+        Tail closedTail = last == end ? Tail.CLEAN : shortTail;
         return new LogSegmentScan(
                 file,
                 first,

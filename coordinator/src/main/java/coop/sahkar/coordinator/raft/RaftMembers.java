@@ -278,9 +278,9 @@ public final class RaftMembers {
     }
 
     /**
-     * Transfers leadership before a shutdown, if the remaining members can form a quorum. Ratis
-     * ignores closed connections: followers notice a stopped leader only by their election timeout.
-     * This is best effort and delays the shutdown, so its timeouts are not scaled.
+     * Gives up leadership, if the remaining members can form a quorum. Ratis ignores closed
+     * connections: followers notice a stopped leader only by their election timeout. This is best
+     * effort and may delay a shutdown, so its timeouts are not scaled.
      */
     void resign() {
         try {
@@ -308,7 +308,7 @@ public final class RaftMembers {
                                         TRANSFER_TIMEOUT_MILLIS)));
             }
         } catch (IOException | LogUnavailableException e) {
-            LOG.info("leadership was not transferred before the shutdown: {}", e.getMessage());
+            LOG.info("leadership was not transferred: {}", e.getMessage());
         }
     }
 

@@ -76,6 +76,9 @@ final class RaftRecovery {
         for (LogSegmentScan segment : segments) {
             if (!log.contains(segment)) {
                 Files.delete(segment.file());
+            } else if (segment.tail() == Tail.UNRENAMED) {
+                String name = "log_" + segment.firstIndex() + "-" + segment.lastIndex();
+                DurableFiles.rename(segment.file(), segment.file().resolveSibling(name));
             } else if (segment.tail() != Tail.CLEAN) {
                 truncate(segment);
             }
@@ -115,8 +118,8 @@ final class RaftRecovery {
         boolean knowsAppliedIndex = folder.appliedIndex().read().isPresent();
         long next = 0;
         for (LogSegmentScan segment : segments) {
-            if (segment.tail() == Tail.CORRUPT
-                    || (segment.tail() == Tail.HOLE && !knowsAppliedIndex)) {
+            boolean mayBeLoss = segment.tail() == Tail.HOLE || segment.tail() == Tail.UNRENAMED;
+            if (segment.tail() == Tail.CORRUPT || (mayBeLoss && !knowsAppliedIndex)) {
                 throw new DamagedDataException(
                         segment.file(),
                         "entry %d at byte %d is unreadable"

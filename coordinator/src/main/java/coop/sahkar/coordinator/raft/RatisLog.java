@@ -75,6 +75,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private final CompletableFuture<LogBrokenException> failure = new CompletableFuture<>();
     private final ReadBarriers barriers = new ReadBarriers(this::writeBarrier);
     private final StalenessTracker staleness;
+    private final StallMonitor stalls;
     private final Time time;
     private final Time realTime;
     private volatile boolean closing;
@@ -92,6 +93,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         this.time = time;
         this.realTime = Time.system(time.timeoutFactor());
         this.staleness = new StalenessTracker(this::checkQuorum, time);
+        this.stalls = new StallMonitor(this::members, directory, realTime);
         this.directory = directory;
         this.server = server;
         this.machine = machine;
@@ -199,6 +201,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         RatisLog log =
                 new RatisLog(node, server, machine, directory, properties, parameters, ids, time);
         log.staleness.start();
+        log.stalls.start();
         return log;
     }
 
@@ -447,11 +450,20 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     @Override
     public Optional<Refusal> propose(Command command) {
         long startNanos = time.nanoTime();
-        RaftClientReply reply =
-                submitter.send(new LoggedCommand(ids.get(), command, 0, time.unixMillis()));
+        RaftClientReply reply;
+        try {
+            reply = submitter.send(new LoggedCommand(ids.get(), command, 0, time.unixMillis()));
+        } catch (LogUnavailableException e) {
+            throw stall().map(cause -> new LogUnavailableException(cause, e)).orElse(e);
+        }
         staleness.confirm(startNanos);
         return Optional.ofNullable(
                 OutcomeCodec.read(PoolStateMachine.bytes(reply.getMessage().getContent())));
+    }
+
+    /** Says why entries are not being committed and applied, unless only a leader is missing. */
+    public Optional<String> stall() {
+        return failure.isDone() ? Optional.empty() : stalls.problem();
     }
 
     @Override
@@ -555,6 +567,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     void stop() {
         closing = true;
         staleness.close();
+        stalls.close();
         clients.close();
         METRIC_REGISTRIES.readLock().lock();
         try {

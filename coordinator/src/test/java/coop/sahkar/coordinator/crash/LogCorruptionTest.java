@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.raft.RaftLogScenario;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -109,6 +110,22 @@ class LogCorruptionTest {
             byte[] kept = Arrays.copyOf(whole, lastCommand * i / TRUNCATIONS);
             Files.write(segment(killed), i % 2 == 0 ? Arrays.copyOf(kept, whole.length) : kept);
             assertRejected(killed, "were acknowledged");
+        }
+    }
+
+    /** Ratis shortens a closed segment before it renames it. */
+    @Test
+    void aKillBetweenATruncationAndItsRenameIsRepaired() throws Exception {
+        Path closed = file(killed, "log_0-.*");
+        int last = Integer.parseInt(closed.getFileName().toString().substring("log_0-".length()));
+        Files.delete(segment(killed));
+        Files.write(
+                file(killed, "applied-index"),
+                ByteBuffer.allocate(2 * Long.BYTES).putLong(0).putLong(~0L).array());
+        Files.move(closed, closed.resolveSibling("log_0-" + (last + 5)));
+
+        try (RatisLog log = RaftLogScenario.open(killed)) {
+            assertThat(log.state().workers()).hasSize(1);
         }
     }
 

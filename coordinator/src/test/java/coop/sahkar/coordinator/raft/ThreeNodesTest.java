@@ -20,7 +20,10 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,9 +31,12 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 @Order(1)
@@ -132,6 +138,38 @@ class ThreeNodesTest {
         try (RatisLog back = open(self)) {
             await().until(() -> back.removed().isDone());
         }
+    }
+
+    /** A write to a named pipe blocks like one to a disk that hangs. */
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void aLeaderWhoseDiskHangsStepsDownAndNamesTheDisk() throws Exception {
+        List.of("c1", "c2", "c3").forEach(id -> clocks.put(id, Time.system()));
+        startAll();
+        await().ignoreExceptions().untilAsserted(() -> register("w1", "c1"));
+        String hung = await().until(() -> node("c1").leaderId(), id -> !id.isEmpty());
+        String other = hung.equals("c1") ? "c2" : "c1";
+        Path file;
+        try (Stream<Path> files = Files.walk(directory.resolve(hung))) {
+            file = files.filter(one -> one.endsWith("applied-index")).findFirst().orElseThrow();
+        }
+        Files.delete(file);
+        assertThat(new ProcessBuilder("mkfifo", file.toString()).start().waitFor()).isZero();
+        try {
+            await().ignoreExceptions().untilAsserted(() -> register("w2", other));
+
+            assertThat(node(other).leaderId()).isNotEqualTo(hung);
+            assertThatThrownBy(() -> register("w3", hung))
+                    .hasMessageContaining("this coordinator's disk")
+                    .hasMessageNotContaining("recover");
+        } finally {
+            try (var _ =
+                    FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
+                await().until(() -> node(hung).stall().isEmpty());
+                Files.delete(file);
+            }
+        }
+        await().until(() -> node(hung).state().workers().containsKey("w2"));
     }
 
     /** This also covers the retry of a request that was applied but timed out. */

@@ -79,6 +79,12 @@ public final class Transport {
         return new Transport(null, rule -> trust.manager(), true);
     }
 
+    /** Returns a transport that verifies servers in the same way, and presents no certificate. */
+    @Internal
+    public Transport anonymous() {
+        return new Transport(null, trust, publicCa, interceptors);
+    }
+
     /** True if servers are verified by host name, instead of by a co-operative's CA. */
     public boolean isPubliclyTrusted() {
         return publicCa;

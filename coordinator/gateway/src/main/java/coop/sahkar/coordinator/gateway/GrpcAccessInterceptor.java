@@ -4,6 +4,7 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.cluster.ClusterClient;
 import coop.sahkar.coordinator.control.LedgerService;
 import coop.sahkar.coordinator.gateway.access.AccessTable;
 import coop.sahkar.coordinator.gateway.access.Denial;
@@ -24,6 +25,7 @@ import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.EmbedReply;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -198,7 +200,15 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
                         .startCall(call, headers);
             }
         }
-        return close(call, status(denial));
+        Metadata trailers = new Metadata();
+        if (call.getMethodDescriptor()
+                .getFullMethodName()
+                .equals(ClusterGrpc.getGroupMethod().getFullMethodName())) {
+            // A former coordinator whose certificate is revoked must still learn of a recovery.
+            pool.groupId().ifPresent(id -> trailers.put(ClusterClient.GROUP_ID, id.toString()));
+        }
+        call.close(status(denial), trailers);
+        return new ServerCall.Listener<>() {};
     }
 
     private Status status(Denial denial) {

@@ -432,8 +432,8 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     }
 
     @Override
-    public boolean isReady() {
-        return ready;
+    public Optional<String> unreadiness() {
+        return ready ? Optional.empty() : Optional.of(NO_LEADER);
     }
 
     @Override

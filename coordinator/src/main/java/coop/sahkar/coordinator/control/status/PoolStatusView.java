@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ModelReasoning;
 import coop.sahkar.coordinator.liveness.ScanCache;
+import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.placement.ContextLimits;
@@ -104,6 +105,7 @@ public final class PoolStatusView {
     private final LoadTestResults loadTests;
     private final ScanCache<String, PoolStatus> statuses;
     private final ScanCache<String, Long> presentCounts;
+    private final ScanCache<String, Boolean> shardFailures;
     private final ScanCache<String, List<ModelStatus>> modelLists;
     private final ScanCache<String, ModelDefaultsStatus> modelDefaults;
     private final ScanCache<String, Set<Capability>> commonCapabilities;
@@ -152,6 +154,7 @@ public final class PoolStatusView {
         this.relay = relay;
         this.statuses = new ScanCache<>(liveness);
         this.presentCounts = new ScanCache<>(liveness);
+        this.shardFailures = new ScanCache<>(liveness);
         this.modelLists = new ScanCache<>(liveness);
         this.modelDefaults = new ScanCache<>(liveness);
         this.commonCapabilities = new ScanCache<>(liveness);
@@ -191,6 +194,29 @@ public final class PoolStatusView {
                                         .count());
         return new PoolHealth(
                 coordinatorId, log.leaderId(), log.state().placement().generation(), present);
+    }
+
+    /**
+     * True if every model is unavailable, and one of them through a failure. A pool that only lacks
+     * workers does not count, since they must be able to reach it through a load balancer.
+     */
+    public boolean isGenerationBroken() {
+        List<ModelStatus> all = models();
+        return !all.isEmpty()
+                && all.stream()
+                        .allMatch(model -> model.getState() == ModelState.MODEL_STATE_UNAVAILABLE)
+                && (all.stream().anyMatch(model -> model.getExplanation().equals(FAILING))
+                        || shardFailures.get("", this::hasAMembersShardFailed));
+    }
+
+    private boolean hasAMembersShardFailed() {
+        WorkerStandings standings = liveness.standings(log.state());
+        return liveness.snapshot().values().stream()
+                .filter(worker ->
+                        worker.state() == State.CONNECTED
+                                && !standings.isStranger(worker.workerId()))
+                .flatMap(worker -> worker.shards().stream())
+                .anyMatch(shard -> shard.phase() == ShardStatus.Phase.FAILED);
     }
 
     private PoolStatus scanStatus() {

@@ -24,6 +24,7 @@ import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ArrayNode;
@@ -149,16 +150,13 @@ public final class PoolPages {
      * otherwise 503.
      */
     public HttpResponse ready() {
-        boolean ready = pool.isReady();
+        Optional<String> problem = pool.unreadiness();
+        boolean ready = problem.isEmpty();
         PoolHealth health = pool.health();
         ObjectNode json = Json.object();
         json.put("status", ready ? "ready" : "not ready");
         ArrayNode reasons = json.putArray("reasons");
-        if (!ready) {
-            reasons.add(
-                    "The coordinators have no leader yet, or this one has not caught up; wait, and"
-                            + " check that a majority of them runs.");
-        }
+        problem.ifPresent(reason -> reasons.add("Not ready, because " + reason + "."));
         pool.transport().tls().ifPresent(tls -> json.put("pool", poolId(tls)));
         json.put("coordinator", health.coordinatorId());
         json.put("leader", health.leaderId().isEmpty() ? null : health.leaderId());

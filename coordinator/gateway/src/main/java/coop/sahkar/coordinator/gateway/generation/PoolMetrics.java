@@ -58,8 +58,8 @@ public final class PoolMetrics {
         boolean isLeader = status.getLeaderId().equals(status.getCoordinatorId());
         gauge(
                 "sahkar_coordinator_ready",
-                "1 when this coordinator knows a leader, as /health/ready says; else 0",
-                pool.isReady() ? 1 : 0);
+                "1 when this coordinator is ready, as /health/ready says; else 0",
+                pool.unreadiness().isEmpty() ? 1 : 0);
         gauge(
                 "sahkar_coordinator_leads",
                 "1 if this coordinator is the leader; else 0",

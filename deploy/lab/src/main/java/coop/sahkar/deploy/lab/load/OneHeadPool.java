@@ -211,11 +211,6 @@ final class OneHeadPool extends StubGatewayPool implements RouteSelector, RouteR
     }
 
     @Override
-    public boolean isReady() {
-        return true;
-    }
-
-    @Override
     public List<BindableService> services() {
         return List.of();
     }
