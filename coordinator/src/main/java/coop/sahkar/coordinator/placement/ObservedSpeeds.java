@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -18,6 +19,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.ToDoubleFunction;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -147,7 +149,11 @@ final class ObservedSpeeds {
         return apply(input, own -> own.latest);
     }
 
-    /** A worker without corrections gets those of one that claims about the same speed. */
+    /**
+     * A worker without corrections gets those of one that claims about the same speed, or else the
+     * mildest of its kind. What several machines share is an error of the estimate, which must not
+     * make the unused one seem the fastest.
+     */
     private PlanInput apply(PlanInput input, Function<Samples, @Nullable Correction> choice) {
         if (samples.isEmpty()) {
             return input;
@@ -163,15 +169,36 @@ final class ObservedSpeeds {
                 measured.put(claim(worker), workers.getLast());
             }
         }
+        Map<Boolean, List<PlanWorker>> kinds =
+                workers.stream()
+                        .filter(worker -> !worker.corrections().isEmpty())
+                        .sorted(Comparator.comparingDouble(ObservedSpeeds::slowdown))
+                        .collect(Collectors.partitioningBy(ObservedSpeeds::hasGpu));
         workers.replaceAll(worker -> {
+            if (!worker.corrections().isEmpty()) {
+                return worker;
+            }
             var like =
                     measured.subMap(claim(worker) / SIMILAR, true, claim(worker) * SIMILAR, true)
                             .firstEntry();
-            return like == null || !worker.corrections().isEmpty()
-                    ? worker
-                    : worker.withCorrections(like.getValue().corrections());
+            if (like != null) {
+                return worker.withCorrections(like.getValue().corrections());
+            }
+            List<PlanWorker> kind = kinds.getOrDefault(hasGpu(worker), List.of());
+            return kind.size() > 1 ? worker.withCorrections(kind.getFirst().corrections()) : worker;
         });
         return input.withWorkers(workers);
+    }
+
+    private static boolean hasGpu(PlanWorker worker) {
+        return worker.hardware().gpuBytes() > 0;
+    }
+
+    private static double slowdown(PlanWorker worker) {
+        return worker.corrections().values().stream()
+                .mapToDouble(Correction::token)
+                .average()
+                .orElse(1);
     }
 
     private static double claim(PlanWorker worker) {

@@ -7,10 +7,12 @@ import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.placement.ControlledPool.Machine;
 import coop.sahkar.coordinator.state.Placement;
+import java.util.List;
 import java.util.Objects;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A model of 16 GB fits on one GPU, but not beside a half of itself. */
 class MovesForSpeedTest {
@@ -121,5 +123,29 @@ class MovesForSpeedTest {
         assertThat(forecast.turn()).isEqualTo(AGENT);
         // 100 tokens and 8 batches of 80 ms, and 4,000 rows of 3.2 ms.
         assertThat(forecast.turnSeconds()).isBetween(21.3, 21.5);
+    }
+
+    /** Equal machines claim different speeds if they were busy at their start. */
+    @ParameterizedTest
+    @ValueSource(ints = {100, 75, 60})
+    void anUnusedSpareDoesNotSeemFasterThanItsMeasuredEquals(int claimedSpeed) {
+        ControlledPool equals = new ControlledPool();
+        equals.publish("m", 24, 0);
+        List<Machine> chain = List.of(equals.join("a", 24, 100), equals.join("b", 24, 100));
+        equals.settle();
+        equals.join("c", 24, claimedSpeed);
+        equals.settle();
+        Placement before = equals.placement;
+
+        for (Machine machine : chain) {
+            machine.layerNanos = 45e6;
+            machine.sessions = 1;
+            machine.finish(20, new Turn(0, 50, 100));
+        }
+        equals.run(24, 5);
+        chain.forEach(machine -> machine.sessions = 0);
+        equals.settle();
+
+        assertThat(equals.placement).isEqualTo(before);
     }
 }
