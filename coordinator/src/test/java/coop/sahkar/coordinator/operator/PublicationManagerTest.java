@@ -130,7 +130,10 @@ class PublicationManagerTest {
         awaitStep(failing, Step.FAILED);
         assertThat(current(failing).problem()).contains("it crashed");
 
-        coverage = ModelCoverage.newBuilder().setLoadTest(test.clear().setKvCells(512)).build();
+        coverage =
+                ModelCoverage.newBuilder()
+                        .setLoadTest(test.clear().setKvCells(512).setMemoryBytes(1 << 20))
+                        .build();
         ready = Optional.of(true);
         String passing = publications.start("passing").id();
         awaitStep(passing, Step.SERVED);

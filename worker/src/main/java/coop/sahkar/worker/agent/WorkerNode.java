@@ -2,7 +2,9 @@ package coop.sahkar.worker.agent;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.Backoff;
+import coop.sahkar.base.Release;
 import coop.sahkar.base.net.Traffic;
+import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.relay.ReachService;
 import coop.sahkar.model.architecture.Architecture;
 import coop.sahkar.model.capacity.ModelFilters;
@@ -62,6 +64,7 @@ import coop.sahkar.worker.agent.host.HostOptions;
 import coop.sahkar.worker.agent.host.HostPorts;
 import coop.sahkar.worker.agent.host.HostedHeads;
 import coop.sahkar.worker.agent.host.LlamaLoader;
+import coop.sahkar.worker.agent.host.LoadCrashes;
 import coop.sahkar.worker.agent.host.LoadTests;
 import coop.sahkar.worker.agent.host.ShardFetcher;
 import coop.sahkar.worker.agent.host.ShardHost;
@@ -280,8 +283,10 @@ public final class WorkerNode implements AutoCloseable {
                         ring.directory(),
                         heads,
                         repairs,
-                        this::onShardsChanged);
-        this.host = new ShardHost(hostOptions, ports, newFetcher(hostOptions), time, random);
+                        this::onShardsChanged,
+                        this::haltIfDedicated);
+        this.host =
+                new ShardHost(hostOptions, ports, newFetcher(hostOptions, library), time, random);
         resources.add(host);
         this.drain = new WorkerDrain(host, links::isAttached, this::notice, time);
         this.metricsUrl = startMetrics(resources);
@@ -386,13 +391,32 @@ public final class WorkerNode implements AutoCloseable {
         }
     }
 
-    private ShardFetcher newFetcher(HostOptions hostOptions) {
+    /**
+     * Ends the process without shutdown hooks, which would wait for the stuck stage. Its watchdog
+     * starts another.
+     */
+    private void haltIfDedicated() {
+        if (options.dedicatedProcess()) {
+            Runtime.getRuntime().halt(ExitCode.FAILED);
+        }
+    }
+
+    private ShardFetcher newFetcher(HostOptions hostOptions, LlamaLibrary library) {
+        LoadCrashes crashes =
+                new LoadCrashes(
+                        options.data(),
+                        () -> Release.current().name() + " " + gpus.detector().environment(),
+                        time);
+        if (options.dedicatedProcess()) {
+            library.onLoadCrash(crashes::onAbort);
+        }
         return new ShardFetcher(
                 hostOptions,
                 new SharedManifests(modelId ->
                         new ModelsClient(links.known(), transport, time).manifest(modelId)),
                 new ShardStore(store, FetchPolicy.DEFAULT, transport, traffic::add, time),
                 loadTests,
+                crashes,
                 this::resolveSources);
     }
 

@@ -175,6 +175,11 @@ public final class EncoderEngine implements AutoCloseable {
         return meter.snapshot(kvCells, 0, time.nanoTime());
     }
 
+    /** True if a batch is past its deadline. */
+    public boolean isOverdue() {
+        return meter.isOverdue(time.nanoTime());
+    }
+
     private void run() {
         EngineState finalState = EngineState.STOPPED;
         String failure = "";
@@ -286,6 +291,7 @@ public final class EncoderEngine implements AutoCloseable {
         if (batch.isEmpty()) {
             return;
         }
+        meter.markBusy(tokens, time.nanoTime());
         try {
             List<float[]> outputs = encoder.encode(batch);
             meter.recordRows(tokens);
@@ -294,6 +300,8 @@ public final class EncoderEngine implements AutoCloseable {
             }
         } catch (StageException e) {
             owners.forEach(task -> task.fail(ComputeFaults.of(String.valueOf(e.getMessage()))));
+        } finally {
+            meter.markIdle();
         }
     }
 

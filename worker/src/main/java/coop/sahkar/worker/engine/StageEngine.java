@@ -152,6 +152,11 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         meter.excuseUntil(time.nanoTime() + delay.toNanos());
     }
 
+    /** True if the engine is working, and past its batch's deadline. */
+    public boolean isOverdue() {
+        return meter.isOverdue(time.nanoTime());
+    }
+
     public EngineState state() {
         return state;
     }

@@ -57,6 +57,7 @@ public final class LlamaModel implements AutoCloseable {
     private final MemorySegment handle;
     private final LlamaVocabulary vocabulary;
     private int openStages;
+    private boolean hasGraphHeadroom;
     private volatile @Nullable ComputeThreads threads;
 
     /** Work with a model that may fail. */
@@ -414,7 +415,12 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /** Opens a context, with a {@code llama_pooling_type} if one is given. */
-    MemorySegment openContext(ContextConfig config, OptionalInt pooling) throws StageException {
+    synchronized MemorySegment openContext(ContextConfig config, OptionalInt pooling)
+            throws StageException {
+        if (config.options().kvType() == StageOptions.KvType.Q8_0 && !hasGraphHeadroom) {
+            GraphHeadroom.add(this);
+            hasGraphHeadroom = true;
+        }
         return openDependent(
                 () -> library.abi().openContext(handle, config, pooling),
                 errors ->

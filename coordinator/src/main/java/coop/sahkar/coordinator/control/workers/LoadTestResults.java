@@ -13,7 +13,10 @@ import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 
-/** The load tests of untested architectures, as workers last reported them. Thread-safe. */
+/**
+ * The load tests of untested architectures and the loads that crash, as workers last reported them.
+ * Thread-safe.
+ */
 public final class LoadTestResults {
     /** By worker id, and then by model id; only for workers that have any. */
     private final Map<String, Map<String, LoadTestResult>> byWorker = new ConcurrentHashMap<>();

@@ -46,8 +46,16 @@ public final class ModelStates {
                 && model.getContextLength() < model.getWantedContext();
     }
 
-    /** Says what a worker has measured for an untested architecture; empty for other models. */
+    /**
+     * Says what a worker has measured for an untested architecture, or changed after a crash; else
+     * empty.
+     */
     public static Optional<String> loadTestMemory(ModelCoverage model) {
+        if (model.getLoadTest().getKvCells() > 0 && model.getLoadTest().getMemoryBytes() == 0) {
+            return Optional.of(
+                    "It crashed llama.cpp on a worker, which now uses safer settings, with a KV cache of %d tokens."
+                            .formatted(model.getLoadTest().getKvCells()));
+        }
         return Optional.of(model.getLoadTest())
                 .filter(test -> test.getKvCells() > 0)
                 .map(test ->
@@ -61,7 +69,7 @@ public final class ModelStates {
                                                         .formatted(test.getWithheldCells())));
     }
 
-    /** Says why no assigned worker can load a model of an untested architecture; else empty. */
+    /** Says why no assigned worker can load a model; else empty. */
     public static Optional<String> loadTestFailure(ModelCoverage model) {
         return Optional.of(model.getLoadTest().getFailure())
                 .filter(failure -> !failure.isEmpty())

@@ -2,7 +2,6 @@ package coop.sahkar.worker.agent.host;
 
 import coop.sahkar.base.files.AtomicFiles;
 import coop.sahkar.proto.files.DurableFiles;
-import coop.sahkar.worker.llama.binding.GpuBackend;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -13,17 +12,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A file that names the GPU backend and the process while they load a shard. One that is left at
- * the next start shows that the process ended there.
+ * A file that names the process and what it is loading. One that is left at the next start shows
+ * that the process ended there.
  */
 public final class CrashMarker {
     private static final Logger LOG = LoggerFactory.getLogger(CrashMarker.class);
 
     private final Path file;
 
-    /** Creates the marker of the worker with this data folder. */
+    /** Creates the marker that names a GPU backend, for the worker with this data folder. */
     public CrashMarker(Path data) {
-        file = data.resolve("card-on-trial");
+        this(data, "card-on-trial");
+    }
+
+    CrashMarker(Path data, String name) {
+        file = data.resolve(name);
     }
 
     /**
@@ -31,7 +34,7 @@ public final class CrashMarker {
      *
      * @param crashed whether its JVM has written a report of a native crash
      */
-    record Left(String backend, boolean crashed) {}
+    record Left(String subject, boolean crashed) {}
 
     Optional<Left> read() {
         try {
@@ -39,9 +42,9 @@ public final class CrashMarker {
             long writtenAt = file.toFile().lastModified();
             return lines.stream()
                     .findFirst()
-                    .map(backend ->
+                    .map(subject ->
                             new Left(
-                                    backend,
+                                    subject,
                                     lines.stream()
                                             .skip(1)
                                             .anyMatch(report ->
@@ -51,7 +54,7 @@ public final class CrashMarker {
         }
     }
 
-    void write(GpuBackend backend) {
+    void write(String subject) {
         // The two places where the JVM would write its report.
         String report = "hs_err_pid%d.log".formatted(ProcessHandle.current().pid());
         try {
@@ -60,11 +63,11 @@ public final class CrashMarker {
                     file,
                     String.join(
                             "\n",
-                            backend.name(),
+                            subject,
                             new File(report).getAbsolutePath(),
                             new File(System.getProperty("java.io.tmpdir"), report).getPath()));
         } catch (IOException e) {
-            LOG.debug("cannot write the GPU crash marker: {}", e.toString());
+            LOG.debug("cannot write the crash marker: {}", e.toString());
         }
     }
 
@@ -76,7 +79,7 @@ public final class CrashMarker {
             }
         } catch (IOException e) {
             LOG.warn(
-                    "cannot remove {}, so the next start tests the GPU again: {}",
+                    "cannot remove {}, so the next start takes it for a crash: {}",
                     file,
                     e.toString());
         }

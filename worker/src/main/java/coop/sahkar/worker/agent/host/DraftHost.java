@@ -262,7 +262,16 @@ final class DraftHost {
             throws StageException {
         Span all = file.span();
         StageLoader.Loaded loaded =
-                loader.load(file.stored().path(), all, file.footprint(), stageOptions);
+                fetcher.crashes()
+                        .guard(
+                                draft.spec.modelId(),
+                                "draft",
+                                () ->
+                                        loader.load(
+                                                file.stored().path(),
+                                                all,
+                                                file.footprint(),
+                                                stageOptions));
         draft.weights.set(loaded);
         try {
             Vocabulary draftVocabulary = loaded.stage().vocabulary();

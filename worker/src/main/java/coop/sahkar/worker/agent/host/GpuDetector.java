@@ -139,7 +139,7 @@ public final class GpuDetector {
 
         @Override
         public Optional<String> beforeLoad(GpuBackend backend) {
-            if (left.isPresent() && left.get().backend().equals(backend.name())) {
+            if (left.isPresent() && left.get().subject().equals(backend.name())) {
                 if (left.get().crashed()) {
                     verdicts.onCrash(backend);
                 } else {
@@ -262,15 +262,22 @@ public final class GpuDetector {
         });
     }
 
-    /** Forgets what the worker with this data folder has held against any backend. */
+    /** Forgets what the worker with this data folder has held against any backend or setting. */
     public static void forgetVerdicts(Path data) throws IOException {
         new CrashMarker(data).delete();
         FileTrees.delete(data.resolve(VERDICTS));
+        LoadCrashes.forget(data);
     }
 
     /** Call when a shard has loaded on the GPU, and passed its self-test. */
     void onGoodLoad() {
         Optional.ofNullable(active).ifPresent(verdicts::onGoodLoad);
+    }
+
+    /** Names the library and the devices that compute. */
+    public String environment() {
+        return "llama.cpp %s on %s"
+                .formatted(library.release(), isUsable() ? cardsInUse : "the CPU");
     }
 
     /** Returns the backend in use, followed by why no other one is. */
@@ -293,7 +300,7 @@ public final class GpuDetector {
 
     /** Call before a GPU operation that may crash the process. */
     public void writeCrashMarker() {
-        Optional.ofNullable(active).ifPresent(crashMarker::write);
+        Optional.ofNullable(active).map(GpuBackend::name).ifPresent(crashMarker::write);
     }
 
     /** Call once the GPU operation has returned. */

@@ -50,7 +50,14 @@ public record HostOptions(
                 kvCells,
                 Math.min(maxSequences, model.maxSequences(kvCells)),
                 Math.min(model.batchRows(), kvCells),
-                mode == KvMode.Q8 ? StageOptions.KvType.Q8_0 : StageOptions.KvType.F16);
+                kvType(mode));
+    }
+
+    private StageOptions.KvType kvType(KvMode mode) {
+        if (mode == KvMode.LEGACY && flashAttention) {
+            return StageOptions.KvType.F16_NO_FLASH;
+        }
+        return mode == KvMode.Q8 ? StageOptions.KvType.Q8_0 : StageOptions.KvType.F16;
     }
 
     /** Returns the options for a draft model with the given KV cache size. */

@@ -16,6 +16,7 @@ import coop.sahkar.worker.stage.Links;
  * @param heads where generations look up heads
  * @param rerouting requests replacement routes for heads
  * @param onChange called on the host's thread after every change; must not block
+ * @param onStuck called if a stage cannot be stopped, which only a new process remedies
  */
 public record HostPorts(
         StageLoader loader,
@@ -24,7 +25,8 @@ public record HostPorts(
         SessionDirectory directory,
         HeadRegistry heads,
         RouteProvider rerouting,
-        Runnable onChange) {
+        Runnable onChange,
+        Runnable onStuck) {
 
     /** Registers heads so that generations can start on them. */
     public interface HeadRegistry {

@@ -40,7 +40,7 @@ final class HostedShard {
     /** Why this head does not encode the model's images; empty if it does, or need not. */
     volatile String projectorProblem = "";
 
-    /** Empty unless its model has had a load test. */
+    /** Empty unless its model has had a load test, or has crashed a load. */
     volatile LoadTestResult loadTest = LoadTestResult.getDefaultInstance();
 
     // Copied from the state machine after its effects were performed; see update().
@@ -52,6 +52,8 @@ final class HostedShard {
     private long drainRows = -1;
 
     private boolean wasBusy;
+
+    private int overdueTicks;
 
     volatile ShardFetcher.@Nullable Fetched fetched;
     volatile @Nullable StageEngine engine;
@@ -152,6 +154,15 @@ final class HostedShard {
             return encoding.stats(spec.kvCells());
         }
         return stage == null ? null : stage.stats();
+    }
+
+    /** Returns for how many consecutive calls its engine's work has been overdue. */
+    int countOverdueTicks() {
+        StageEngine stage = engine;
+        boolean overdue =
+                stage != null ? stage.isOverdue() : encoder != null && encoder.isOverdue();
+        overdueTicks = overdue ? overdueTicks + 1 : 0;
+        return overdueTicks;
     }
 
     /** True if it is draining, and is computing or has computed since the last call. */

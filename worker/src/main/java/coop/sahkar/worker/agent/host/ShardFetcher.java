@@ -41,6 +41,7 @@ public final class ShardFetcher {
     private final ManifestSource manifests;
     private final ShardStore store;
     private final LoadTests loadTests;
+    private final LoadCrashes crashes;
     private final Function<List<String>, TunneledSources> sourceConnector;
 
     /** Provides model manifests. */
@@ -94,11 +95,13 @@ public final class ShardFetcher {
             ManifestSource manifests,
             ShardStore store,
             LoadTests loadTests,
+            LoadCrashes crashes,
             Function<List<String>, TunneledSources> sourceConnector) {
         this.options = options;
         this.manifests = manifests;
         this.store = store;
         this.loadTests = loadTests;
+        this.crashes = crashes;
         this.sourceConnector = sourceConnector;
     }
 
@@ -143,7 +146,8 @@ public final class ShardFetcher {
                             shard.spec.sources(),
                             progress,
                             shard.cancellation);
-            ShardSize size = measure(shard, manifest, stored, planned, room);
+            ShardSize size =
+                    avoidCrashes(shard, stored, measure(shard, manifest, stored, planned, room));
             ChatTemplate template = chatTemplate(shard, stored);
             StoredFile projector = fetchProjector(shard, manifest, stored);
             listener.onFetched(shard, new Fetched(manifest, stored, size, template, projector));
@@ -184,6 +188,42 @@ public final class ShardFetcher {
                         .setWithheldCells(planned.kvCells() - size.kvCells())
                         .build();
         return size;
+    }
+
+    /**
+     * Returns the first settings that have not crashed the model's load. Unpins the file if all
+     * have.
+     */
+    private ShardSize avoidCrashes(HostedShard shard, StoredFile stored, ShardSize planned)
+            throws StoreException {
+        String modelId = shard.key().modelId();
+        Optional<String> reason = crashes.reason(modelId, planned.settings());
+        if (reason.isEmpty()) {
+            return planned;
+        }
+        for (Optional<ShardSize> next = planned.safer();
+                next.isPresent();
+                next = next.get().safer()) {
+            ShardSize size = next.get();
+            if (crashes.reason(modelId, size.settings()).isEmpty()) {
+                LOG.warn(
+                        "{} crashed llama.cpp ({}), and gets safer settings: {}, for {} positions",
+                        shard.key().description(),
+                        reason.get(),
+                        size.settings(),
+                        size.kvCells());
+                shard.loadTest =
+                        LoadTestResult.newBuilder()
+                                .setKvCells(size.kvCells())
+                                .setWithheldCells(shard.spec.kvCells() - size.kvCells())
+                                .build();
+                return size;
+            }
+        }
+        stored.close();
+        String failure = LoadCrashes.describe(reason.get());
+        shard.loadTest = LoadTestResult.newBuilder().setFailure(failure).build();
+        throw new StoreException(failure);
     }
 
     /** Unpins the file unless it passes, or needs no test. */
@@ -290,6 +330,10 @@ public final class ShardFetcher {
                                 shard.cancellation)
                 && (shard.imageEncoder().isEmpty()
                         || files().scrub(StoredKey.projector(modelId), maxAge, shard.cancellation));
+    }
+
+    LoadCrashes crashes() {
+        return crashes;
     }
 
     TensorStore files() {

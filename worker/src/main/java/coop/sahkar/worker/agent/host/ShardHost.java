@@ -60,6 +60,13 @@ import org.slf4j.LoggerFactory;
 public final class ShardHost implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ShardHost.class);
     private static final long TICK_MILLIS = 250;
+
+    /**
+     * A stage fails when its work is this long overdue. It is counted in ticks, since a sleeping
+     * machine has none.
+     */
+    static final Duration MAX_OVERDUE = Duration.ofSeconds(30);
+
     private static final long SCRUB_POLL_MILLIS = 10 * 60_000;
 
     /** How often a loaded shard's file is verified. Hashing slows generations, so they defer it. */
@@ -253,6 +260,7 @@ public final class ShardHost implements AutoCloseable {
 
     private void tick() {
         try {
+            hosted.values().forEach(this::watchProgress);
             if (needsTicks) {
                 for (HostedShard shard : List.copyOf(hosted.values())) {
                     if (shard.advancesDrain()) {
@@ -279,6 +287,22 @@ public final class ShardHost implements AutoCloseable {
             }
         } catch (RuntimeException e) {
             LOG.error("internal error in the shard host", e);
+        }
+    }
+
+    /** Fails a stage that makes no progress, so that it is loaded again or replaced. */
+    private void watchProgress(HostedShard shard) {
+        long limit = time.stretch(MAX_OVERDUE.toMillis()) / TICK_MILLIS;
+        int ticks = shard.countOverdueTicks();
+        if (ticks == limit) {
+            postFailure(
+                    shard,
+                    "its computation made no progress for more than %d s"
+                            .formatted(time.stretch(MAX_OVERDUE.toSeconds())));
+        } else if (ticks == 2 * limit) {
+            LOG.error(
+                    "{} still makes no progress, and cannot be stopped", shard.key().description());
+            ports.onStuck().run();
         }
     }
 
@@ -535,17 +559,26 @@ public final class ShardHost implements AutoCloseable {
 
     private void loadEncoder(HostedShard shard, ShardFetcher.Fetched fetched) {
         ModelFootprint footprint = fetched.footprint();
-        StageOptions capacity = options.stageOptions(footprint, shard.spec.kvCells(), KvMode.F16);
+        StageOptions capacity =
+                options.stageOptions(
+                        footprint,
+                        shard.spec.kvCells(),
+                        fetched.size().kvMode() == KvMode.LEGACY ? KvMode.LEGACY : KvMode.F16);
         EncoderEngine encoder =
                 new EncoderEngine(
                         shard.key().description(),
                         () ->
-                                ports.loader()
-                                        .loadEncoder(
-                                                fetched.stored().path(),
-                                                footprint,
-                                                capacity,
-                                                loadCheck(shard)),
+                                fetcher.crashes()
+                                        .guard(
+                                                shard.key().modelId(),
+                                                fetched.size().settings(),
+                                                () ->
+                                                        ports.loader()
+                                                                .loadEncoder(
+                                                                        fetched.stored().path(),
+                                                                        footprint,
+                                                                        capacity,
+                                                                        loadCheck(shard))),
                         this::isGenerating,
                         (state, reason) -> onEngineStateChanged(shard, state, reason),
                         time);
@@ -562,18 +595,33 @@ public final class ShardHost implements AutoCloseable {
         }
         StageOptions stageOptions =
                 options.stageOptions(size.footprint(), size.kvCells(), size.kvMode());
+        String modelId = shard.key().modelId();
         StageLoader.Loaded loaded =
-                ports.loader()
-                        .load(
-                                fetched.stored().path(),
-                                shard.key().span(),
-                                fetched.footprint(),
-                                stageOptions,
-                                loadCheck(shard));
+                fetcher.crashes()
+                        .guard(
+                                modelId,
+                                size.settings(),
+                                () ->
+                                        ports.loader()
+                                                .load(
+                                                        fetched.stored().path(),
+                                                        shard.key().span(),
+                                                        fetched.footprint(),
+                                                        stageOptions,
+                                                        loadCheck(shard)));
         StoredFile projector = fetched.projector();
         try {
             if (projector != null) {
-                loaded.loadProjector(projector.path(), options.threads());
+                var _ =
+                        fetcher.crashes()
+                                .guard(
+                                        modelId,
+                                        "projector",
+                                        () -> {
+                                            loaded.loadProjector(
+                                                    projector.path(), options.threads());
+                                            return loaded;
+                                        });
             }
         } catch (StageException e) {
             shard.onProjectorFailed(String.valueOf(e.getMessage()));

@@ -146,6 +146,11 @@ public final class StageMetrics {
         return until != 0 && (until - nowNanos > 0 || (excused != 0 && excused - nowNanos > 0));
     }
 
+    /** True if the engine is working, and far overdue. Callable from any thread. */
+    public boolean isOverdue(long nowNanos) {
+        return busyUntilNanos != 0 && !isBusy(nowNanos);
+    }
+
     /** Lets no work count as overdue before this time. Callable from any thread. */
     public void excuseUntil(long nanos) {
         excusedUntilNanos = nanos;

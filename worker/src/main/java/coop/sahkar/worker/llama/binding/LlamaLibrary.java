@@ -74,6 +74,8 @@ public final class LlamaLibrary {
     private final @Nullable MtpBindings mtp;
     private final @Nullable GpuBackends gpuBackends;
     private volatile boolean gpuFailed;
+    private volatile Consumer<String> loadCrashListener = _ -> {};
+    private volatile Consumer<String> gpuCrashListener = _ -> {};
 
     private LlamaLibrary(Symbols symbols, LlamaAbi abi, Path file) {
         this.symbols = symbols;
@@ -372,9 +374,23 @@ public final class LlamaLibrary {
         gpuFailed = true;
     }
 
-    /** See {@link GpuCrashHandler#install}. */
-    public void onGpuCrash(Consumer<String> onCrash) {
-        GpuCrashHandler.install(symbols, PROCESS_ARENA, onCrash);
+    /** Sets what learns the reason of an abort first. Only for a process that runs one worker. */
+    public void onLoadCrash(Consumer<String> listener) {
+        loadCrashListener = listener;
+        handleCrashes();
+    }
+
+    /** Sets what learns it last, and need not return. */
+    public void onGpuCrash(Consumer<String> listener) {
+        gpuCrashListener = listener;
+        handleCrashes();
+    }
+
+    private void handleCrashes() {
+        CrashHandler.install(
+                symbols,
+                PROCESS_ARENA,
+                reason -> loadCrashListener.andThen(gpuCrashListener).accept(reason));
     }
 
     /** True after {@link #markGpuFailed} was called. */

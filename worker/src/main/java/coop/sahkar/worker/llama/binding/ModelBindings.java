@@ -5,8 +5,10 @@ import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
+import java.nio.file.Path;
 
 /** Bindings for the C functions on a model and its vocabulary; callable from any thread. */
 public final class ModelBindings {
@@ -18,6 +20,7 @@ public final class ModelBindings {
     private static final int VOCAB_TYPE_BPE = 2;
 
     private final MethodHandle free;
+    private final MethodHandle loadAdapter;
     private final MethodHandle width;
     private final MethodHandle inputWidth;
     private final MethodHandle blocks;
@@ -34,6 +37,7 @@ public final class ModelBindings {
 
     ModelBindings(Symbols symbols) {
         free = symbols.ofVoid("llama_model_free", ADDRESS);
+        loadAdapter = symbols.of("llama_adapter_lora_init", ADDRESS, ADDRESS, ADDRESS);
         width = symbols.of("llama_model_n_embd", JAVA_INT, ADDRESS);
         inputWidth =
                 symbols.has("llama_model_n_embd_inp")
@@ -76,6 +80,19 @@ public final class ModelBindings {
     public void free(MemorySegment model) {
         try {
             free.invokeExact(model);
+        } catch (Throwable t) {
+            throw Symbols.unchecked(t);
+        }
+    }
+
+    /** Loads a LoRA adapter that the model then owns, without applying it; false if that fails. */
+    public boolean loadAdapter(MemorySegment model, Path file) {
+        try (Arena arena = Arena.ofConfined()) {
+            return ((MemorySegment)
+                                    loadAdapter.invokeExact(
+                                            model, Symbols.path(arena, file.toString())))
+                            .address()
+                    != 0;
         } catch (Throwable t) {
             throw Symbols.unchecked(t);
         }

@@ -26,7 +26,7 @@ public record StageOptions(
         F32(0),
         /** Two bytes per value; llama.cpp's default. */
         F16(1),
-        /** The same without flash attention, which benchmarks compare it with. */
+        /** The same without flash attention, as a fallback after crashes and for benchmarks. */
         F16_NO_FLASH(1),
         /** 34 bytes per 32 values; needs flash attention. */
         Q8_0(8);

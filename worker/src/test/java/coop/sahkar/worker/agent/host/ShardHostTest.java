@@ -38,6 +38,7 @@ import coop.sahkar.worker.agent.reconcile.ShardStatus;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.headservice.HeadHost;
+import coop.sahkar.worker.llama.binding.StageOptions;
 import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.ring.SessionDirectory;
@@ -54,6 +55,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Random;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
@@ -76,6 +78,7 @@ class ShardHostTest {
 
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final AtomicInteger changes = new AtomicInteger();
+    private final AtomicInteger restarts = new AtomicInteger();
     private final AtomicLong downloadedBytes = new AtomicLong();
     private final HostedHeads heads = new HostedHeads();
     private final StubStageLoader loader = new StubStageLoader();
@@ -85,6 +88,7 @@ class ShardHostTest {
 
     private GgufManifest manifest;
     private ShardHost host;
+    private final AtomicReference<LoadCrashes> crashes = new AtomicReference<>();
     private final AtomicReference<TensorStore> files = new AtomicReference<>();
     private long diskBytes = 1L << 30;
 
@@ -158,6 +162,8 @@ class ShardHostTest {
                         Optional.empty(),
                         1000,
                         new Backoff(1000, 1000));
+        LoadCrashes remembered = new LoadCrashes(directory, () -> "CPU", time);
+        crashes.set(remembered);
         files.set(TensorStore.open(directory.resolve("store"), diskBytes, time));
         ShardStore store =
                 new ShardStore(
@@ -176,12 +182,14 @@ class ShardHostTest {
                                 sessionDirectory,
                                 heads,
                                 RouteProvider.NONE,
-                                changes::incrementAndGet),
+                                changes::incrementAndGet,
+                                restarts::incrementAndGet),
                         new ShardFetcher(
                                 options,
                                 this::manifest,
                                 store,
                                 new LoadTests(List.of(), directory, directory, 1),
+                                remembered,
                                 sources -> new TunneledSources(sources, List.of())),
                         time,
                         new Random(1));
@@ -410,6 +418,63 @@ class ShardHostTest {
         } finally {
             mayFinish.complete(true);
         }
+    }
+
+    @Test
+    void aStageWithoutProgressFailsAndThenEndsTheProcess() throws Exception {
+        CompletableFuture<Boolean> computing = new CompletableFuture<>();
+        CompletableFuture<Boolean> mayFinish = new CompletableFuture<>();
+        loader.onCompute =
+                () -> {
+                    computing.complete(true);
+                    mayFinish.join();
+                };
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.SERVING);
+        try {
+            startGeneration();
+            await().until(computing::isDone);
+            time.advance(ShardHost.MAX_OVERDUE);
+            assertThat(host.shards())
+                    .extracting(ShardStatus::phase)
+                    .containsExactly(ShardPhase.SERVING);
+
+            advanceUntil(() -> host.shards().getFirst().failure().contains("no progress"));
+            assertThat(restarts).hasValue(0);
+            advanceUntil(() -> restarts.get() == 1);
+        } finally {
+            mayFinish.complete(true);
+        }
+
+        advanceUntil(() -> loader.loaded.size() == 2);
+        awaitPhases(ShardPhase.SERVING);
+    }
+
+    private void advanceUntil(Callable<Boolean> condition) {
+        await().until(() -> {
+            time.advance(ShardHost.MAX_OVERDUE.dividedBy(2));
+            return condition.call();
+        });
+    }
+
+    @Test
+    void aLoadThatCrashedIsRepeatedWithSaferSettingsAndThenRefused() throws IOException {
+        loader.onLoad =
+                () ->
+                        Objects.requireNonNull(crashes.get())
+                                .onAbort("/build/ggml/src/ggml-impl.h:330: fatal error\n");
+        for (int start = 0; start < 2; start++) {
+            host.assign(want(1, key(0, 2)));
+            awaitPhases(ShardPhase.SERVING);
+            host.close();
+            host = host(1L << 30);
+        }
+        host.assign(want(1, key(0, 2)));
+        awaitPhases(ShardPhase.FAILED);
+
+        assertThat(loader.kvTypes)
+                .containsExactly(StageOptions.KvType.F16, StageOptions.KvType.F16_NO_FLASH);
+        assertThat(host.shards().getFirst().failure()).contains("(ggml-impl.h:330: fatal error)");
     }
 
     @Test

@@ -35,6 +35,9 @@ final class StubStageLoader implements StageLoader {
     final List<Path> loaded = new CopyOnWriteArrayList<>();
     final AtomicInteger open = new AtomicInteger();
 
+    final List<StageOptions.KvType> kvTypes = new CopyOnWriteArrayList<>();
+    volatile Runnable onLoad = () -> {};
+
     /** Runs in every batch. */
     volatile Runnable onCompute = () -> {};
 
@@ -51,6 +54,8 @@ final class StubStageLoader implements StageLoader {
     @Override
     public Loaded load(Path file, Span span, ModelFootprint footprint, StageOptions options)
             throws StageException {
+        kvTypes.add(options.kvType());
+        onLoad.run();
         loaded.add(file);
         if (!refusal.isEmpty()) {
             throw new StageException(refusal);

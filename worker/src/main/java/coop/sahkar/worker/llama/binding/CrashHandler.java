@@ -16,30 +16,31 @@ import org.slf4j.LoggerFactory;
 /**
  * Reports why llama.cpp or a GPU driver is about to end the process.
  *
- * <p>A GPU reset, or running out of GPU memory during a batch, surfaces as a C++ exception or an
- * abort. Java can catch neither, and the driver's locks and threads remain as they were.
+ * <p>A failed assertion, a GPU reset, or running out of GPU memory during a batch surfaces as a C++
+ * exception or an abort. Java can catch neither, and the driver's locks and threads remain as they
+ * were.
  */
-final class GpuCrashHandler {
-    private static final Logger LOG = LoggerFactory.getLogger(GpuCrashHandler.class);
+final class CrashHandler {
+    private static final Logger LOG = LoggerFactory.getLogger(CrashHandler.class);
 
     /** The mangled name of {@code std::set_terminate} in libstdc++. */
     private static final String SET_TERMINATE = "_ZSt13set_terminatePFvvE";
 
     private final Consumer<String> onCrash;
 
-    private GpuCrashHandler(Consumer<String> onCrash) {
+    private CrashHandler(Consumer<String> onCrash) {
         this.onCrash = onCrash;
     }
 
     /**
      * Installs the crash handlers, if the platform supports them.
      *
-     * @param symbols of the library that loads the GPU backends
+     * @param symbols of the library that loads the backends
      * @param arena must stay open until the process ends
      * @param onCrash receives the reason; the process aborts when it returns
      */
     static void install(Symbols symbols, Arena arena, Consumer<String> onCrash) {
-        GpuCrashHandler handler = new GpuCrashHandler(onCrash);
+        CrashHandler handler = new CrashHandler(onCrash);
         if (symbols.has("ggml_set_abort_callback")) {
             handler.hook(symbols, "ggml_set_abort_callback", "onAbort", arena, MemorySegment.class);
         }
@@ -54,7 +55,7 @@ final class GpuCrashHandler {
             MethodHandle callback =
                     MethodHandles.lookup()
                             .findVirtual(
-                                    GpuCrashHandler.class,
+                                    CrashHandler.class,
                                     method,
                                     MethodType.methodType(void.class, parameters))
                             .bindTo(this);
