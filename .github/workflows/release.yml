@@ -30,10 +30,10 @@ jobs:
           path: ${{ runner.temp }}/release
           if-no-files-found: error
 
-  # It does not wait for the other platforms: a hosted Mac's virtual GPU may fail their checks.
+  # It waits for the first runs of the real archives.
   publish:
     if: github.ref_type == 'tag'
-    needs: [build, digests]
+    needs: [build, digests, cuda, donor]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
@@ -88,6 +88,8 @@ jobs:
       matrix:
         os: [windows-2025, macos-15, ubuntu-24.04-arm, ubuntu-24.04]
     runs-on: ${{ matrix.os }}
+    # A hosted Mac's virtual GPU may fail the checks.
+    continue-on-error: ${{ startsWith(matrix.os, 'macos') }}
     timeout-minutes: 20
     env:
       SAHKAR: ${{ startsWith(matrix.os, 'windows') && 'pool/bin/sahkar.cmd' || 'pool/bin/sahkar' }}

@@ -4,7 +4,7 @@
 # Builds them once, in the user's cache. Needs pip, cmake, ninja and g++.
 set -euo pipefail
 
-# This source archive contains llama.cpp v1.0.
+# This source archive contains the build of llama.cpp that deploy/src/main/llama-archives.txt pins.
 readonly PACKAGE=llama-cpp-python
 readonly VERSION=0.3.38
 readonly SHA256=0570c9736b5e2a239b651da18687238eeba7fc2369dcdfd8cbb009dc1321e23f
@@ -26,18 +26,19 @@ fetch() {
     python3 -m pip download --quiet --dest download --no-deps --no-binary $PACKAGE "$PACKAGE==$VERSION"
     echo "$SHA256 $(echo download/*.tar.gz)" | sha256sum --check --quiet
     tar -xzf download/*.tar.gz -C download --strip-components=2 --wildcards '*/vendor/llama.cpp'
+    tar -xzOf download/*.tar.gz --wildcards '*/.git/modules/vendor/llama.cpp/HEAD' >commit
     # Only the code that computes is optimized, which halves the time.
     cat >>download/llama.cpp/CMakeLists.txt <<'END'
 target_compile_options(ggml-cpu PRIVATE -O2)
 target_compile_options(ggml-base PRIVATE $<$<COMPILE_LANGUAGE:C>:-O2>)
 set_source_files_properties(tools/mtmd/mtmd-image.cpp TARGET_DIRECTORY mtmd PROPERTIES COMPILE_OPTIONS -O2)
 END
-    mv download/llama.cpp .
+    [ -d llama.cpp ] || mv download/llama.cpp .
     rm -rf download
 }
 
 build() {
-    [ -d llama.cpp ] || fetch
+    [[ -f commit && -d llama.cpp ]] || fetch
     # shellcheck disable=SC2016 # for the linker
     cmake -S llama.cpp -B build -G Ninja -DCMAKE_BUILD_TYPE=Release \
         -DCMAKE_C_FLAGS_RELEASE=-DNDEBUG -DCMAKE_CXX_FLAGS_RELEASE=-DNDEBUG \

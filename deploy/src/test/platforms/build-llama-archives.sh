@@ -8,7 +8,7 @@ set -euo pipefail
 readonly PACKAGE=llama-cpp-python
 readonly VERSION=0.3.38
 readonly SHA256=0570c9736b5e2a239b651da18687238eeba7fc2369dcdfd8cbb009dc1321e23f
-readonly RELEASE=b12359
+readonly RELEASE=b12651
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/sahkar/llama-archives
 folder=$cache/$(sha256sum <"$0" | cut -c1-12)

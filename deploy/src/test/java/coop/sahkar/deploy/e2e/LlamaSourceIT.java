@@ -48,6 +48,25 @@ class LlamaSourceIT {
     }
 
     @Test
+    void theTestsBuildWhatDonorsDownload() throws IOException {
+        String built =
+                Files.readString(LlamaVision.orSkip().folder().resolve("../../commit")).strip();
+        String pins = Files.readString(Path.of("src/main/llama-archives.txt"));
+        String archives = Files.readString(Path.of("src/test/platforms/build-llama-archives.sh"));
+        String build = firstGroup("RELEASE=(\\w+)", archives);
+
+        assertThat(firstGroup("Commit: (\\w+)", pins)).isEqualTo(built);
+        assertThat(Pattern.compile("\\bb\\d{5}\\b").matcher(pins).results().map(MatchResult::group))
+                .containsOnly(build);
+        assertThat(Files.readString(Path.of("src/test/models/build-llama-vision.sh")))
+                .contains(firstGroup("(SHA256=\\w+)", archives));
+    }
+
+    private static String firstGroup(String pattern, String text) {
+        return Pattern.compile(pattern).matcher(text).results().findFirst().orElseThrow().group(1);
+    }
+
+    @Test
     void theManualCountsTheArchitecturesAndExplainsEachRefusal() throws IOException {
         Collection<String> ids = architectures().values();
         List<String> refused =

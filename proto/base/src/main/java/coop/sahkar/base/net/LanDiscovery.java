@@ -35,7 +35,17 @@ public final class LanDiscovery {
     private static final String VIRTUAL_INTERFACE =
             "(docker|br-|virbr|vboxnet|vmnet|lxcbr|lxdbr|podman|cni).*";
 
+    /**
+     * Windows gives VPN adapters generic names, and only their descriptions tell them from a LAN's.
+     */
+    private static final String VPN_ADAPTER =
+            "(?i).*\\b(vpn|tunnel|tap-\\w+|wintun|wireguard|tailscale|zerotier|nordlynx|openvpn|anyconnect|pangp|fortinet)\\b.*";
+
     private LanDiscovery() {}
+
+    static boolean describesVpn(String displayName) {
+        return displayName.matches(VPN_ADAPTER);
+    }
 
     /** Returns this machine's IPv4 addresses in its networks, the default route's first. */
     public static List<InetAddress> lanAddresses() {
@@ -59,8 +69,11 @@ public final class LanDiscovery {
         List<InetAddress> addresses = new ArrayList<>();
         try {
             for (NetworkInterface network : NetworkInterface.networkInterfaces().toList()) {
+                boolean vpn =
+                        network.isPointToPoint()
+                                || describesVpn(String.valueOf(network.getDisplayName()));
                 if (network.isUp()
-                        && (withVpns || !network.isPointToPoint())
+                        && (withVpns || !vpn)
                         && !network.getName().matches(VIRTUAL_INTERFACE)) {
                     network.inetAddresses()
                             .filter(address ->

@@ -7,8 +7,10 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PublicCertificateReply;
 import coop.sahkar.proto.v1.PublicCertificateRequest;
 import java.io.IOException;
+import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -162,8 +164,18 @@ final class AcmeCertificates implements CertificateProvider {
     }
 
     private void order() throws InterruptedException {
+        List<String> absent = new ArrayList<>();
+        Issued current = issued;
+        // A CA refuses to replace what another account has ordered, so only the first attempt asks.
+        X509Certificate replaced =
+                current == null || failures > 0 ? null : current.certificate().leaf();
         try {
-            String pem = new AcmeClient(config, time).order(store.accountKey(), this::publish);
+            String pem =
+                    new AcmeClient(config, time)
+                            .order(
+                                    store.accountKey(),
+                                    replaced,
+                                    validation -> absent.addAll(publish(validation)));
             ServerCertificate certificate = ServerCertificate.parse(pem, pem);
             // Counted on this clock, so that skew against the CA cannot cause a renewal loop.
             Duration lifetime = certificate.lifetime();
@@ -178,13 +190,14 @@ final class AcmeCertificates implements CertificateProvider {
                 | IOException
                 | RuntimeException e) { // some of acme4j's are unchecked
             LOG.debug("the ACME order failed", e);
-            failure = AcmeFailure.of(e, config, failures++, time.now());
+            failure = AcmeFailure.of(e, config, absent, failures++, time.now());
         }
     }
 
-    private void publish(byte[] validation) throws IOException {
+    /** Returns the addresses of the coordinators that cannot respond to the challenge. */
+    private List<String> publish(byte[] validation) throws IOException {
         responder.respond(config.host(), validation);
-        peers.challenge(config.host(), validation);
+        return peers.challenge(config.host(), validation);
     }
 
     private void install(Issued newer) throws IOException {

@@ -24,6 +24,7 @@ import java.time.Instant;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.bouncycastle.jce.provider.BouncyCastleProvider;
+import org.jspecify.annotations.Nullable;
 import org.shredzone.acme4j.AccountBuilder;
 import org.shredzone.acme4j.Authorization;
 import org.shredzone.acme4j.Login;
@@ -79,8 +80,14 @@ final class AcmeClient {
         }
     }
 
-    /** Accepts the CA's terms of service, and returns a new key and its chain in PEM. */
-    String order(KeyPair accountKey, ChallengePublisher challenges)
+    /**
+     * Accepts the CA's terms of service, and returns a new key and its chain in PEM.
+     *
+     * @param replaced the certificate that it renews, which exempts the order from the CA's rate
+     *     limits (RFC 9773)
+     */
+    String order(
+            KeyPair accountKey, @Nullable X509Certificate replaced, ChallengePublisher challenges)
             throws AcmeException, IOException, InterruptedException {
         return inSession(session -> {
             OrderBuilder request =
@@ -90,6 +97,10 @@ final class AcmeClient {
             if (InetAddresses.isInetAddress(config.host())
                     && session.getMetadata().isProfileAllowed(IP_PROFILE)) {
                 request.profile(IP_PROFILE);
+            }
+            if (replaced != null
+                    && session.resourceUrlOptional(Resource.RENEWAL_INFO).isPresent()) {
+                request.replaces(replaced);
             }
             Order order = request.create();
             for (Authorization authorization : order.getAuthorizations()) {

@@ -33,9 +33,11 @@ record AcmeFailure(String message, Instant retryAt) {
     /**
      * Explains an exception.
      *
+     * @param absent the addresses of the coordinators that did not take the challenge
      * @param earlierFailures the number of consecutive failures before this one
      */
-    static AcmeFailure of(Exception cause, Acme config, int earlierFailures, Instant now) {
+    static AcmeFailure of(
+            Exception cause, Acme config, List<String> absent, int earlierFailures, Instant now) {
         Instant retryAt = now.plus(BACKOFF.get(Math.min(earlierFailures, BACKOFF.size() - 1)));
         if (cause instanceof AcmeRateLimitedException limited) {
             Instant allowed = limited.getRetryAfter().orElse(now.plus(BACKOFF.getLast()));
@@ -50,7 +52,7 @@ record AcmeFailure(String message, Instant retryAt) {
                                 config.host(),
                                 config.caName(),
                                 detail(cause),
-                                remedy(cause, config),
+                                remedy(cause, config, absent),
                                 retryAt.truncatedTo(ChronoUnit.SECONDS)),
                 retryAt);
     }
@@ -73,7 +75,7 @@ record AcmeFailure(String message, Instant retryAt) {
         return Ascii.truncate(line, MAX_DETAIL_CHARS, "...");
     }
 
-    private static String remedy(Exception cause, Acme config) {
+    private static String remedy(Exception cause, Acme config, List<String> absent) {
         if (cause instanceof AcmeNetworkException) {
             return Throwables.getCausalChain(cause).stream()
                             .anyMatch(SSLException.class::isInstance)
@@ -89,8 +91,11 @@ record AcmeFailure(String message, Instant retryAt) {
                     "Create a DNS record (A or AAAA) that points %s to this machine."
                             .formatted(config.host());
             case "connection", "tls", "unauthorized", "incorrectResponse" ->
-                    "Check that every DNS record of %s points to a coordinator, and that port 443 reaches it from the internet. Behind a proxy that terminates TLS, use --no-acme."
-                            .formatted(config.host());
+                    !absent.isEmpty()
+                            ? "The CA tries only one address of %s, and no coordinator responded at %s. Start it, or remove its DNS record."
+                                    .formatted(config.host(), String.join(" or ", absent))
+                            : "Check that every DNS record of %s points to a coordinator, and that port 443 reaches it from the internet. Behind a proxy that terminates TLS, use --no-acme."
+                                    .formatted(config.host());
             case "caa" -> "Allow this CA in the domain's CAA record.";
             case "rateLimited" -> "Wait for the CA's rate limit, or use --tls-cert and --tls-key.";
             case "invalidContact", "unsupportedContact" -> "Correct --acme-email.";

@@ -13,8 +13,10 @@ import coop.sahkar.proto.v1.PublicCertificateReply;
 import coop.sahkar.proto.v1.PublicCertificateRequest;
 import io.grpc.ManagedChannel;
 import io.grpc.StatusRuntimeException;
-import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -53,24 +55,30 @@ final class CertificatePeers {
                         .setHost(config.host())
                         .setDirectory(config.directory().toString())
                         .build();
-        return callAll(stub -> stub.get(request)).stream()
+        return callAll(stub -> stub.get(request)).values().stream()
                 .filter(reply -> !reply.getCoordinatorId().equals(selfId()))
                 .toList();
     }
 
-    /** Makes them respond to a challenge. */
-    void challenge(String host, byte[] validation) {
+    /** Makes them respond to a challenge, and returns the addresses of those that will not. */
+    List<String> challenge(String host, byte[] validation) {
         AcmeChallengeRequest request =
                 AcmeChallengeRequest.newBuilder()
                         .setHost(host)
                         .setValidation(ByteString.copyFrom(validation))
                         .build();
-        var _ = callAll(stub -> stub.challenge(request));
+        Set<String> reached = callAll(stub -> stub.challenge(request)).keySet();
+        return others().stream().filter(address -> !reached.contains(address)).toList();
     }
 
-    private <R> List<R> callAll(Function<PublicCertificateBlockingStub, R> call) {
-        List<R> replies = new ArrayList<>();
-        for (String address : coordinators.get().stream().skip(1).toList()) {
+    private List<String> others() {
+        return coordinators.get().stream().skip(1).toList();
+    }
+
+    /** Returns the replies by address. */
+    private <R> Map<String, R> callAll(Function<PublicCertificateBlockingStub, R> call) {
+        Map<String, R> replies = new LinkedHashMap<>();
+        for (String address : others()) {
             ManagedChannel channel =
                     Transport.of(tls)
                             .to(address, PeerRule.COORDINATOR)
@@ -78,7 +86,8 @@ final class CertificatePeers {
                             .maxInboundMessageSize(MAX_RESPONSE_BYTES)
                             .build();
             try {
-                replies.add(
+                replies.put(
+                        address,
                         call.apply(
                                 PublicCertificateGrpc.newBlockingStub(channel)
                                         .withDeadlineAfter(

@@ -32,7 +32,8 @@ class AcmeFailureTest {
     }
 
     private static Duration backoff(Exception cause, int earlierFailures) {
-        return Duration.between(NOW, AcmeFailure.of(cause, CONFIG, earlierFailures, NOW).retryAt());
+        return Duration.between(
+                NOW, AcmeFailure.of(cause, CONFIG, List.of(), earlierFailures, NOW).retryAt());
     }
 
     @Test
@@ -62,9 +63,16 @@ class AcmeFailureTest {
     }
 
     @Test
+    void aFailedValidationNamesAnAbsentCoordinator() throws Exception {
+        Exception cause = new AcmeServerException(problem("connection", "refused"));
+        assertThat(AcmeFailure.of(cause, CONFIG, List.of("c2.test:443"), 0, NOW).message())
+                .contains("no coordinator responded at c2.test:443");
+    }
+
+    @Test
     void theMessageIsOneLineWithTheReasonAndTheRemedy() throws Exception {
         Exception cause = new AcmeServerException(problem("dns", "NXDOMAIN\nlooking up A."));
-        assertThat(AcmeFailure.of(cause, CONFIG, 0, NOW).message())
+        assertThat(AcmeFailure.of(cause, CONFIG, List.of(), 0, NOW).message())
                 .startsWith(
                         "Cannot get a certificate for pool.test from ca.test: NXDOMAIN looking up A. Create a DNS record");
     }
