@@ -1,10 +1,8 @@
 package coop.sahkar.coordinator.gateway.completion;
 
-import com.google.common.base.Ticker;
-import com.google.common.cache.Cache;
-import com.google.common.cache.CacheBuilder;
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.FairCache;
 import coop.sahkar.coordinator.gateway.generation.ForwardingListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.proto.Limits;
@@ -14,19 +12,20 @@ import coop.sahkar.proto.v1.RouteStageMessage;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
  * The donors of this coordinator's recent responses, so that a caller can report one. It holds no
- * text, and forgets the oldest responses first. Thread-safe.
+ * text. Thread-safe.
  */
 public final class RecentResponses {
     private static final Duration RETENTION = Duration.ofHours(1);
     private static final int MAX_RESPONSES = 100_000;
 
     private final GatewayPool pool;
-    private final Cache<Key, List<String>> donors;
+    private final FairCache<Key, List<String>> donors;
 
     /** The id is hashed, because a gRPC caller chooses it and its length. */
     private record Key(String account, String idHash) {
@@ -38,18 +37,7 @@ public final class RecentResponses {
 
     RecentResponses(GatewayPool pool) {
         this.pool = pool;
-        this.donors =
-                CacheBuilder.newBuilder()
-                        .maximumSize(MAX_RESPONSES)
-                        .expireAfterWrite(RETENTION)
-                        .ticker(
-                                new Ticker() {
-                                    @Override
-                                    public long read() {
-                                        return pool.time().nanoTime();
-                                    }
-                                })
-                        .build();
+        this.donors = new FairCache<>(MAX_RESPONSES, RETENTION.toMillis(), pool.time());
     }
 
     /** Wraps a listener to record the donors of every route of a response. */
@@ -75,20 +63,19 @@ public final class RecentResponses {
                         .map(RouteStageMessage::getWorkerId)
                         .map(pool.standings()::donor)
                         .toList();
-        donors.asMap()
-                .compute(
-                        key,
-                        (_, earlier) ->
-                                Stream.concat(
-                                                earlier == null ? Stream.empty() : earlier.stream(),
-                                                added.stream())
-                                        .distinct()
-                                        .limit(Limits.MAX_STAGES)
-                                        .toList());
+        synchronized (this) {
+            List<String> earlier = Objects.requireNonNullElse(donors.find(key), List.of());
+            List<String> all =
+                    Stream.concat(earlier.stream(), added.stream())
+                            .distinct()
+                            .limit(Limits.MAX_STAGES)
+                            .toList();
+            donors.put(key.account(), key, all, 1);
+        }
     }
 
     /** Returns the donors of one of the caller's responses; empty if it is not known here. */
     public Optional<List<String>> donorsOf(Caller caller, String responseId) {
-        return Optional.ofNullable(donors.getIfPresent(Key.of(caller, responseId)));
+        return Optional.ofNullable(donors.find(Key.of(caller, responseId)));
     }
 }

@@ -287,7 +287,7 @@ public final class ChatImages {
 
         private @Nullable ImagePixels findOrDecode(Slot slot, int pixels, int maxBytes) {
             Caller caller = Callers.of(context);
-            ImageCache.Key key = ImageCache.Key.of(caller.cacheOwner(), slot.image(), maxBytes);
+            ImageCache.Key key = ImageCache.Key.of(caller, slot.image(), maxBytes);
             ImagePixels cached = caller.cache().enabled() ? cache.find(key) : null;
             if (cached != null) {
                 return cached;

@@ -1,15 +1,13 @@
 package coop.sahkar.coordinator.gateway.image;
 
-import com.google.common.base.Ticker;
-import com.google.common.cache.Cache;
-import com.google.common.cache.CacheBuilder;
 import com.google.common.hash.HashCode;
 import com.google.common.hash.Hashing;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.gateway.core.FairCache;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.ImagePixels;
-import java.time.Duration;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -20,43 +18,34 @@ final class ImageCache {
     /** Roughly what an entry takes besides its pixels. */
     private static final int ENTRY_BYTES = 512;
 
-    /** Includes the account, so that response times do not reveal what others have sent. */
-    record Key(String account, HashCode digest, boolean lowDetail, int maxBytes) {
-        static Key of(String account, ChatImage image, int maxBytes) {
+    /** Includes the caller, so that response times do not reveal what others have sent. */
+    record Key(String account, String owner, HashCode digest, boolean lowDetail, int maxBytes) {
+        static Key of(Caller caller, ChatImage image, int maxBytes) {
             return new Key(
-                    account,
+                    caller.account(),
+                    caller.cacheOwner(),
                     Hashing.sha256().hashBytes(image.getFile().asReadOnlyByteBuffer()),
                     image.getLowDetail(),
                     maxBytes);
         }
     }
 
-    private final Cache<Key, ImagePixels> entries;
+    private final FairCache<Key, ImagePixels> entries;
     private final ScheduledExecutorService timer;
     private final AtomicBoolean cleanUpScheduled = new AtomicBoolean();
 
     ImageCache(Time time, ScheduledExecutorService timer) {
         this.timer = timer;
         entries =
-                CacheBuilder.newBuilder()
-                        .concurrencyLevel(1)
-                        .maximumWeight(GatewayLimits.MAX_IMAGE_CACHE_BYTES)
-                        .weigher((Key _, ImagePixels pixels) ->
-                                ENTRY_BYTES + pixels.getData().size())
-                        .expireAfterAccess(Duration.ofMillis(GatewayLimits.IMAGE_CACHE_TTL_MILLIS))
-                        .ticker(
-                                new Ticker() {
-                                    @Override
-                                    public long read() {
-                                        return time.nanoTime();
-                                    }
-                                })
-                        .build();
+                new FairCache<>(
+                        GatewayLimits.MAX_IMAGE_CACHE_BYTES,
+                        GatewayLimits.IMAGE_CACHE_TTL_MILLIS,
+                        time);
     }
 
     /** An idle cache would keep expired entries. An empty one needs no timer. */
     private void scheduleCleanUp() {
-        if (entries.size() > 0 && cleanUpScheduled.compareAndSet(false, true)) {
+        if (entries.evictExpired() && cleanUpScheduled.compareAndSet(false, true)) {
             var _ =
                     timer.schedule(
                             this::cleanUp,
@@ -66,17 +55,21 @@ final class ImageCache {
     }
 
     private void cleanUp() {
-        entries.cleanUp();
         cleanUpScheduled.set(false);
         scheduleCleanUp();
     }
 
+    /** An image that is found stays for another lifetime. */
     @Nullable ImagePixels find(Key key) {
-        return entries.getIfPresent(key);
+        ImagePixels pixels = entries.find(key);
+        if (pixels != null) {
+            put(key, pixels);
+        }
+        return pixels;
     }
 
     void put(Key key, ImagePixels pixels) {
-        entries.put(key, pixels);
+        entries.put(key.account(), key, pixels, ENTRY_BYTES + pixels.getData().size());
         scheduleCleanUp();
     }
 }

@@ -199,7 +199,8 @@ public final class PrefixCacheIndex {
     /**
      * Creates an empty index.
      *
-     * @param maxEntries the number of chats to remember; short and old ones are evicted first
+     * @param maxEntries the number of chats to remember; short and old ones are evicted first, and
+     *     those of an account that has many
      */
     public PrefixCacheIndex(int maxEntries, long unixMillis) {
         this.maxEntries = maxEntries;
@@ -294,7 +295,7 @@ public final class PrefixCacheIndex {
             Entry entry =
                     new Entry(
                             cached,
-                            "",
+                            cached.route().account(), // the cache scope; the account is not sent
                             time.monotonicMillis() - ageMillis,
                             wire.getTtlMillis(),
                             saved && wire.getOwn(),
@@ -346,14 +347,15 @@ public final class PrefixCacheIndex {
     }
 
     /** Records that a session runs, or is cached, so that others can copy its prefix. */
-    synchronized void putSharedPrefix(CachedSession cached, long nowMillis, int ttlMillis) {
+    synchronized void putSharedPrefix(
+            CachedSession cached, String owner, long nowMillis, int ttlMillis) {
         Set<String> workers = scopeWorkers(cached.route().account());
         cached.route().stages().forEach(stage -> workers.add(stage.workerId()));
         if (cached.request().isShareable()) {
             put(
                     sharedPrefixes,
                     cached.route().session(),
-                    new Entry(cached, "", nowMillis, ttlMillis, true, ++version));
+                    new Entry(cached, owner, nowMillis, ttlMillis, true, ++version));
         }
     }
 
@@ -390,7 +392,9 @@ public final class PrefixCacheIndex {
         evictExpired(nowMillis);
         entries.remove(key);
         if (entries.byKey.size() >= maxEntries) {
-            Comparator<Entry> byValue = Comparator.comparingDouble(old -> old.value(nowMillis));
+            Comparator<Entry> byValue =
+                    Comparator.comparingDouble(
+                            old -> old.value(nowMillis) / entries.owners.count(old.owner()));
             entries.byKey.entrySet().stream()
                     .collect(
                             Comparators.least(

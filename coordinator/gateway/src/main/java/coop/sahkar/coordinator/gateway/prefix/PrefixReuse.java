@@ -115,7 +115,7 @@ public final class PrefixReuse {
 
     /** Registers the route, so that other requests can reuse this prefix. */
     public void onRoute(Ticket route, long nowMillis) {
-        index.putSharedPrefix(cachedAlong(route, 0), nowMillis, cacheMillis);
+        index.putSharedPrefix(cachedAlong(route, 0), owner, nowMillis, cacheMillis);
     }
 
     /** How long the workers may cache the session. */
@@ -170,7 +170,7 @@ public final class PrefixReuse {
         if (hash != null) {
             index.put(hash, cached, owner, nowMillis, cacheMillis);
         }
-        index.putSharedPrefix(cached, nowMillis, cacheMillis);
+        index.putSharedPrefix(cached, owner, nowMillis, cacheMillis);
     }
 
     /** The number of other chats that the account has cached. */

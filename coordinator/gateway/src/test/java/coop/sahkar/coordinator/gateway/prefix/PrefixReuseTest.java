@@ -33,7 +33,7 @@ class PrefixReuseTest {
     private static final SharedPrefix UNSHARED =
             SharedPrefix.of(KEY, SharedPrefixTest.caller("192.0.2.7", false), prompt(""));
 
-    private final PrefixCacheIndex index = new PrefixCacheIndex(2, 0);
+    private PrefixCacheIndex index = new PrefixCacheIndex(2, 0);
 
     static GenerateRequest chat(String... messages) {
         Chat.Builder chat = Chat.newBuilder();
@@ -219,6 +219,18 @@ class PrefixReuseTest {
         assertThat(index.size()).isEqualTo(2);
         assertThat(take(hasher("anna", chat("Hi 0", "Hello", "?")), 1)).isNull();
         assertThat(take(hasher("anna", chat("Hi 1", "Hello", "?")), 1)).isNotNull();
+    }
+
+    @Test
+    void anAccountWithManyChatsLosesItsOwnFirst() {
+        index = new PrefixCacheIndex(4, 0);
+        cacheCompletion(0, chat("Hi"), "Hello");
+        for (int i = 1; i <= 20; i++) {
+            reuse("ben", chat("Hi " + i)).onFinished(ticket(i), 0);
+        }
+
+        assertThat(index.size()).isEqualTo(4);
+        assertThat(take(hasher("anna", chat("Hi", "Hello", "?")), 1)).isEqualTo(ticket(0));
     }
 
     @Test
