@@ -1,30 +1,39 @@
 #!/usr/bin/env python3
-"""Prints the CPU time of a keyless and of a refused request of the largest size, for every HTTP route.
+"""Prints the CPU time of a keyless and of a refused request of the largest size, for every route.
 
 Starts a public pool with default settings on loopback, with one worker. Each measurement comes from
 an address of its own. A refused caller has used up its requests of the minute. Linux only.
 """
 
 import argparse
+import base64
 import http.client
 import itertools
 import json
 import os
 import re
 import ssl
+import struct
 import subprocess
 import tempfile
 import time
+import zlib
 from collections.abc import Callable
 from pathlib import Path
 
 ACCESS_TABLE = Path(__file__).parents[4] / "docs/internals/access.md"
 PORT = 7319
 ADDRESS = f"127.0.0.1:{PORT}"
-# The limits of a body, a prompt and a text to tokenize; the costliest of them is reported.
-INFERENCE_BYTES = [8 << 20, 4 << 20, 1 << 20]
+# The limits of a chat, of other bodies, of a prompt and of a text to tokenize.
+# The costliest of them is reported.
+INFERENCE_BYTES = [32 << 20, 8 << 20, 4 << 20, 1 << 20]
 OTHER_BYTES = [256 << 10]
 ENVELOPE_BYTES = 1024
+# Together close to a request's limit of 500 megapixels.
+IMAGES = 7
+IMAGE_SIDE = 8000
+GRPC = "/sahkar.v1."
+UNKNOWN_FIELD = 9999
 KEYLESS_REQUESTS = 2
 REFUSED_REQUESTS = 10
 STARTUP_SECONDS = 120
@@ -52,15 +61,60 @@ def cpu_millis(pid: int) -> dict[str, float]:
     return {name: nanos / 1e6 for name, nanos in times.items()}
 
 
+def words(size: int) -> str:
+    return "word " * ((size - ENVELOPE_BYTES) // 5)
+
+
+def varint(value: int) -> bytes:
+    rest = value >> 7
+    return bytes([value & 127 | 128]) + varint(rest) if rest else bytes([value])
+
+
+def proto_field(number: int, value: bytes) -> bytes:
+    return varint(number << 3 | 2) + varint(len(value)) + value
+
+
+def grpc_bodies(path: str, model: str) -> list[bytes]:
+    """Returns framed requests; the field numbers are those of generation.proto."""
+    if "Generation/" not in path:
+        messages = [proto_field(UNKNOWN_FIELD, words(n).encode()) for n in OTHER_BYTES]
+    else:
+        inputs = [words(size).encode() for size in INFERENCE_BYTES]
+        if not re.search("Embed|Rerank", path):
+            role = proto_field(1, b"user")
+            inputs = [proto_field(1, role + proto_field(2, text)) for text in inputs]
+            # Chats of empty messages, above and just below the limit on fields.
+            inputs[:0] = [proto_field(1, b"") * n for n in (16_000_000, 500_000)]
+        messages = [proto_field(1, model.encode()) + proto_field(2, x) for x in inputs]
+    return [struct.pack(">BI", 0, len(message)) + message for message in messages]
+
+
+def image_chat(model: str) -> bytes:
+    def chunk(data: bytes) -> bytes:
+        return struct.pack(">I", len(data) - 4) + data + zlib.crc32(data).to_bytes(4)
+
+    header = struct.pack(">IIBBBBB", IMAGE_SIDE, IMAGE_SIDE, 8, 2, 0, 0, 0)
+    rows = zlib.compress(bytes((1 + 3 * IMAGE_SIDE) * IMAGE_SIDE))
+    chunks = (b"IHDR" + header, b"IDAT" + rows, b"IEND")
+    png = b"\x89PNG\r\n\x1a\n" + b"".join(map(chunk, chunks))
+    url = "data:image/png;base64," + base64.b64encode(png).decode()
+    content = [{"type": "image_url", "image_url": {"url": url}}] * IMAGES
+    messages = [{"role": "user", "content": content}]
+    options = {"model": model, "max_tokens": 1, "cache_prompt": False}
+    return json.dumps(options | {"messages": messages}).encode()
+
+
 def bodies(method: str, path: str, model: str) -> list[bytes]:
     if method != "POST":
         return [b""]
+    if path.startswith(GRPC):
+        return grpc_bodies(path, model)
     fields = [field for part, field in TEXT_FIELDS.items() if re.search(part, path)]
     sizes = INFERENCE_BYTES if fields else OTHER_BYTES
     field = fields[0] if fields else "name"
     result = []
     for size in sizes:
-        text = "word " * ((size - ENVELOPE_BYTES) // 5)
+        text = words(size)
         value = [{"role": "user", "content": text}] if field == "messages" else text
         body = {"model": model, field: value, "max_tokens": 1, "truncate": False}
         result.append(json.dumps(body).encode())
@@ -73,11 +127,11 @@ class Pool:
         self.environment = os.environ | {"HOME": home, "SAHKAR_WATCHDOG": "off"}
         self.nodes: list[subprocess.Popen[bytes]] = []
 
-    def start(self, model: str) -> None:
+    def start(self, model: str, worker_options: list[str]) -> None:
         listen = ["--public", ADDRESS, "--listen", ADDRESS, "--no-acme", "--open"]
         self.start_node("coordinator", "init", *listen)
         token = self.run("identity", "token").strip()
-        self.start_node("worker", "--join", token, "--memory", "2G")
+        self.start_node("worker", "--join", token, "--memory", "2G", *worker_options)
         self.run("publish", model, "--name", "model")
         authority = f"{self.home}/.local/share/sahkar/coordinator/tls/ca.pem"
         self.tls = ssl.create_default_context(cafile=authority)
@@ -105,23 +159,25 @@ class Pool:
             ADDRESS, context=self.tls, source_address=(next(VISITORS), 0), timeout=60
         )
         # Without a proxy's header, a request over loopback would count as the host's own.
-        headers = {"content-type": "application/json", "x-forwarded-for": "192.0.2.1"}
+        proxy = {"x-forwarded-for": "192.0.2.1"}
 
         def send(method: str, path: str, body: bytes) -> int:
+            kind = "grpc" if path.startswith(GRPC) else "json"
+            headers = proxy | {"content-type": f"application/{kind}"}
             try:
                 connection.request(method, path, body or None, headers)
             except OSError:
                 pass  # the response came before the whole body was sent
             try:
                 response = connection.getresponse()
-            except (OSError, http.client.HTTPException):
+                if "event-stream" not in response.getheader("content-type", ""):
+                    response.read()
+            except OSError, http.client.HTTPException:
                 connection.close()
                 return 0
-            if "event-stream" in response.getheader("content-type", "") or body:
+            if body or not response.isclosed():
                 connection.close()
-            else:
-                response.read()
-            return response.status
+            return int(response.getheader("grpc-status", response.status))
 
         return send
 
@@ -132,7 +188,7 @@ class Pool:
         send = self.visitor()
         small = json.dumps({"model": "model", "content": "a"}).encode()
         # Embeddings have an allowance of their own.
-        limited = "/embedding" if "embed" in path else "/tokenize"
+        limited = "/embedding" if re.search("[Ee]mbed|Rerank", path) else "/tokenize"
         while refused and send("POST", limited, small) == 200:
             pass
         count = REFUSED_REQUESTS if refused else KEYLESS_REQUESTS
@@ -151,12 +207,23 @@ def main() -> None:
     parser.add_argument("sahkar", help="the launcher of a distribution")
     parser.add_argument("model", help="a GGUF file")
     parser.add_argument("--only", default="", help="a pattern that selects routes")
+    parser.add_argument(
+        "--images",
+        metavar="LLAMA_DIR",
+        help="instead count the tokens of images, with this llama.cpp and its libmtmd",
+    )
     options = parser.parse_args()
-    routes = re.findall(r"`(GET|POST|DELETE) (/[^`]*)`", ACCESS_TABLE.read_text())
+    table = ACCESS_TABLE.read_text()
+    routes = re.findall(r"`(GET|POST|DELETE) (/[^`]*)`", table)
+    routes += [("POST", GRPC + name) for name in re.findall(r"`(\w+/\w+)`", table)]
+    if options.images:
+        routes = [("POST", "/v1/chat/completions/input_tokens")]
     with tempfile.TemporaryDirectory() as home:
         pool = Pool(options.sahkar, home)
         try:
-            pool.start(options.model)
+            pool.start(
+                options.model, ["--llama", options.images] if options.images else []
+            )
             print(
                 "| route | keyless: coordinator, ms | worker | status "
                 "| refused: coordinator, ms | worker | status |\n" + "|---" * 7 + "|"
@@ -165,7 +232,11 @@ def main() -> None:
                 if not re.search(options.only, pattern):
                     continue
                 path = re.sub(r"\{[^}]*\}", "model", pattern)
-                sizes = bodies(method, path, "model")
+                sizes = (
+                    [image_chat("model")]
+                    if options.images
+                    else bodies(method, path, "model")
+                )
                 pool.visitor()(method, path, sizes[-1])  # loads the route's classes
                 cells = [
                     "{:.0f} | {:.0f} | {}".format(

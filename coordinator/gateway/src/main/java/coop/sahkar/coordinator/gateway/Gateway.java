@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.gateway;
 
 import com.google.common.collect.Iterables;
 import com.linecorp.armeria.common.HttpMethod;
-import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.grpc.GrpcSerializationFormats;
@@ -13,7 +12,6 @@ import com.linecorp.armeria.server.Server;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServerListener;
 import com.linecorp.armeria.server.ServiceBindingBuilder;
-import com.linecorp.armeria.server.ServiceRequestContext;
 import com.linecorp.armeria.server.cors.CorsService;
 import com.linecorp.armeria.server.cors.CorsServiceBuilder;
 import com.linecorp.armeria.server.grpc.GrpcService;
@@ -581,23 +579,20 @@ public final class Gateway implements AutoCloseable {
         ApiPaths.aliases(path).forEach(alias -> builder.service(alias, service));
     }
 
-    /**
-     * Workers' streams last as long as the workers, so they have no timeout and no total size
-     * limit.
-     */
     private static void mountGrpc(
             ServerBuilder builder,
             GatewayPool pool,
             GrpcAccessInterceptor access,
             Iterable<BindableService> forPeers,
             GenerationService generation) {
-        GrpcService onEventLoop = poolServices(pool, access).build();
+        List<BindableService> own =
+                List.of(
+                        generation,
+                        generation.restricted(),
+                        new AccountsGrpcService(pool.accessControl(), pool::status));
+        GrpcService onEventLoop = grpc(pool.services(), access).build();
         GrpcService blocking =
-                poolServices(pool, access)
-                        .addServices(forPeers)
-                        .addService(generation)
-                        .addService(generation.restricted())
-                        .addService(new AccountsGrpcService(pool.accessControl(), pool::status))
+                grpc(Iterables.concat(pool.services(), forPeers, own), access)
                         .useBlockingTaskExecutor(true)
                         .build();
         BlockingTaskExecutor streams =
@@ -611,26 +606,19 @@ public final class Gateway implements AutoCloseable {
                 binding.blockingTaskExecutor(streams, true);
             }
             binding.build(
-                    (route.patternString().equals(RELAY_STREAM) ? onEventLoop : blocking)
-                            .decorate(Gateway::serveUnlimited));
+                    new GrpcRequestLimits(
+                            route.patternString().equals(RELAY_STREAM) ? onEventLoop : blocking));
         }
     }
 
-    private static GrpcServiceBuilder poolServices(GatewayPool pool, GrpcAccessInterceptor access) {
+    private static GrpcServiceBuilder grpc(
+            Iterable<BindableService> services, GrpcAccessInterceptor access) {
         return GrpcService.builder()
                 .intercept(access)
-                .addServices(pool.services())
+                .addServiceDefinitions(Iterables.transform(services, GrpcRequestLimits::checked))
                 .supportedSerializationFormats(GrpcSerializationFormats.PROTO)
                 .maxRequestMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
                 .maxResponseMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES);
-    }
-
-    private static HttpResponse serveUnlimited(
-            HttpService inner, ServiceRequestContext context, HttpRequest request)
-            throws Exception {
-        context.clearRequestTimeout();
-        context.setMaxRequestLength(GatewayTls.maxRequestLength(request.path()));
-        return inner.serve(context, GenerationService.limit(context, request));
     }
 
     private static Function<? super HttpService, CorsService> cors(List<String> origins) {

@@ -7,12 +7,10 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.tls.HandshakeLimiter;
 import coop.sahkar.coordinator.gateway.tls.PublicCertificates;
 import coop.sahkar.coordinator.gateway.tls.TunnelHandler;
-import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
-import coop.sahkar.proto.v1.IdentityGrpc;
 import io.netty.channel.ChannelPipeline;
 import io.netty.handler.ssl.ClientAuth;
 import io.netty.handler.ssl.SniHandler;
@@ -83,13 +81,6 @@ final class GatewayTls {
                                 .protocols(NodeTls.PROTOCOL)
                                 // A resumed session would skip certificate verification.
                                 .sessionTimeout(1));
-    }
-
-    /** Returns the maximum total request size in bytes; 0 for unlimited, as for nodes' streams. */
-    static long maxRequestLength(String path) {
-        return path.startsWith("/" + IdentityGrpc.SERVICE_NAME + "/")
-                ? MembershipService.MAX_REQUEST_BYTES
-                : 0;
     }
 
     /** Wraps a single key manager in the factory that the server requires. */

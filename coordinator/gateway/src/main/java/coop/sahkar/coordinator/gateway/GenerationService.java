@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway;
 
-import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
@@ -8,7 +7,6 @@ import coop.sahkar.coordinator.gateway.completion.CompletionDispatcher;
 import coop.sahkar.coordinator.gateway.completion.Permit;
 import coop.sahkar.coordinator.gateway.completion.RateLimiter;
 import coop.sahkar.coordinator.gateway.completion.RecentResponses;
-import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Problems;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
@@ -17,7 +15,6 @@ import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
-import coop.sahkar.coordinator.gateway.http.RequestMemory;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.coordinator.gateway.image.ChatImages;
 import coop.sahkar.coordinator.gateway.request.GrpcResponseFormat;
@@ -37,7 +34,6 @@ import coop.sahkar.proto.v1.TokenizeReply;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import io.grpc.BindableService;
 import io.grpc.Deadline;
-import io.grpc.Status;
 import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.security.SecureRandom;
@@ -85,28 +81,18 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         this.heads = new TokenizerClient(runner);
     }
 
-    /** Applies the limits for large requests to a call of this service; returns others as is. */
-    static HttpRequest limit(ServiceRequestContext context, HttpRequest request) {
-        if (!request.path().startsWith("/" + GenerationGrpc.SERVICE_NAME + "/")
-                && !request.path().startsWith("/" + RestrictedGenerationGrpc.SERVICE_NAME + "/")) {
-            return request;
-        }
-        context.setMaxRequestLength(GatewayLimits.MAX_REQUEST_BYTES);
-        HttpRequest metered =
-                RequestMemory.of(context)
-                        .meter(request)
-                        .mapError(failure ->
-                                failure instanceof InvalidRequestException busy
-                                        ? Status.UNAVAILABLE
-                                                .withDescription(busy.getMessage())
-                                                .asRuntimeException()
-                                        : failure);
-        context.updateRequest(metered);
-        return metered;
-    }
-
     @Override
     public void generate(GenerateRequest request, StreamObserver<GenerationEvent> observer) {
+        StreamListener listener =
+                new StreamListener(
+                        (ServerCallStreamObserver<GenerationEvent>) observer,
+                        request.getHeartbeats(),
+                        runner.timeouts().pingMillis());
+        Problem invalid = RequestRules.checkInput(request);
+        if (invalid != null) {
+            listener.refuse(invalid);
+            return;
+        }
         GenerateRequest completed =
                 RequestRules.withSamplingDefaults(
                         withPairedCalls(request), random.nextLong(1, Long.MAX_VALUE));
@@ -118,11 +104,6 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             sanitized.getResumeBuilder().clearHeardTokens(); // only a gateway may set this field
             completed = sanitized.build();
         }
-        StreamListener listener =
-                new StreamListener(
-                        (ServerCallStreamObserver<GenerationEvent>) observer,
-                        request.getHeartbeats(),
-                        runner.timeouts().pingMillis());
         ServiceRequestContext context = ServiceRequestContext.current();
         switch (restrictCaller(request)) {
             case ApiKeyAuthenticator.Result.Refused(Problem problem) -> listener.refuse(problem);
@@ -264,12 +245,8 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                         rateLimiter
                                 .acquireWithoutSession(caller)
                                 .thenCompose(admission ->
-                                        admission.proceed(permit ->
-                                                count(
-                                                        context,
-                                                        withPairedCalls(request),
-                                                        caller,
-                                                        permit)))
+                                        admission.proceed(
+                                                permit -> count(context, request, caller, permit)))
                                 .exceptionally(thrown -> countFailure(problem(thrown)))
                                 .thenAccept(reply -> respond(observer, reply));
             }
@@ -282,7 +259,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         if (problem != null) {
             throw new InvalidRequestException(problem);
         }
-        return prepare(context, request, caller)
+        return prepare(context, withPairedCalls(request), caller)
                 .thenCompose(decoded -> tokenize(decoded, caller))
                 .thenApply(permit::settleTokenized)
                 .thenApply(reply ->

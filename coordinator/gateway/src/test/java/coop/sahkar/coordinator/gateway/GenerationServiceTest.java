@@ -124,9 +124,13 @@ class GenerationServiceTest {
     }
 
     @Test
-    void anEmptyRequestIsRefused() {
-        List<GenerationEvent> events = all(stub.generate(GenerateRequest.getDefaultInstance()));
-        assertThat(events.getFirst().getFailed().getProblem().getField()).isEqualTo("model");
+    void aRequestWithoutInputOrModelIsRefused() {
+        List<GenerationEvent> empty = all(stub.generate(GenerateRequest.getDefaultInstance()));
+        assertThat(empty.getFirst().getFailed().getProblem().getField()).isEqualTo("messages");
+
+        List<GenerationEvent> input =
+                all(stub.generate(request().toBuilder().clearModel().build()));
+        assertThat(input.getFirst().getFailed().getProblem().getField()).isEqualTo("model");
     }
 
     /** The same grammar as over HTTP, from the same schemas. */

@@ -215,6 +215,9 @@ public final class GatewayLimits {
     /** A connection to a head without generations is closed after this. */
     public static final int HEAD_IDLE_SECONDS = 300;
 
+    /** Fields of a gRPC request, nested ones included. Each takes far more than its bytes. */
+    public static final int MAX_GRPC_FIELDS = 512 * 1024;
+
     /** Bytes of a gRPC request: the largest manifest and its envelope. */
     public static final int MAX_GRPC_MESSAGE_BYTES =
             coop.sahkar.proto.Limits.MAX_MANIFEST_BYTES + 1024 * 1024;

@@ -129,7 +129,8 @@ public final class RequestRules {
         return Problem.inField("model", request.getModel().replaceFirst("@.*", "") + " " + advice);
     }
 
-    private static @Nullable Problem checkInput(GenerateRequest request) {
+    /** The part of {@link #check} that bounds the work of reading the input. */
+    public static @Nullable Problem checkInput(GenerateRequest request) {
         return switch (request.getInputCase()) {
             case CHAT -> checkChat(request.getChat());
             case PROMPT -> checkPrompt(request.getPrompt());
