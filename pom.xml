@@ -810,8 +810,8 @@
                                     <message>Sahkar needs JDK 25. Start the build with ./mvnw, which finds it, or set JAVA_HOME.</message>
                                 </requireJavaVersion>
                                 <requireMavenVersion>
-                                    <version>[3.9.6,)</version>
-                                    <message>Sahkar needs Maven 3.9.6 or newer. Start the build with ./mvnw, which fetches one.</message>
+                                    <version>[3.10.0,)</version>
+                                    <message>Sahkar needs Maven 3.10 or newer. Start the build with ./mvnw, which fetches one.</message>
                                 </requireMavenVersion>
                             </rules>
                         </configuration>

@@ -29,7 +29,7 @@ jobs:
     timeout-minutes: ${{ matrix.command == '.ci/run' && 90 || 360 }}
     # The tests need Debian's packages, and root with the right to make namespaces and start a Docker daemon.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     env:
       # The runner mounts its own daemon's socket, whose containers the tests could not reach.
@@ -39,13 +39,13 @@ jobs:
         with: { fetch-depth: 0 } # the released commits are built from the history
       - uses: actions/setup-java@v5
         with: { distribution: temurin, java-version: "25", cache: maven }
+      - uses: actions/setup-python@v6 # the version of .python-version
       - uses: mamba-org/setup-micromamba@v2 # .ci/lint installs actionlint with it
         with: { init-shell: none }
       - name: Prepare the container
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update -qq
-          apt-get install -y -qq python3-pip
       - run: ${{ matrix.command }}
       - if: failure()
         uses: actions/upload-artifact@v6

@@ -19,7 +19,7 @@ die() {
     say "$*"
     case $what in
         jdk) say "Install a JDK 25 (for example Eclipse Temurin), or set JAVA_HOME to one; SAHKAR_FETCH_JDK can name a mirror." ;;
-        maven) say "Install Maven 3.9.6 or newer (Debian, Ubuntu: apt-get install maven; macOS: brew install maven); SAHKAR_FETCH_MAVEN can name a mirror." ;;
+        maven) say "Install Maven 3.10 or newer (macOS: brew install maven); SAHKAR_FETCH_MAVEN can name a mirror." ;;
         node) say "Install npm (Debian, Ubuntu: apt-get install npm; macOS: brew install node); SAHKAR_FETCH_NODE can name a mirror." ;;
     esac
     exit 2

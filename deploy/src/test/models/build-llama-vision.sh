@@ -48,7 +48,7 @@ build() {
         -DLLAMA_USE_PREBUILT_UI=OFF -DLLAMA_OPENSSL=OFF -DLLAMA_ALL_WARNINGS=OFF
     cmake --build build --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" --target "${targets[@]}"
     # shellcheck disable=SC2016 # for the linker
-    g++ -std=c++17 -Wno-deprecated-declarations -Illama.cpp/{include,ggml/include,tools/mtmd} "$reference" -o build/complete-image \
+    g++ -std=c++23 -Wno-deprecated-declarations -Illama.cpp/{include,ggml/include,tools/mtmd} "$reference" -o build/complete-image \
         -Lbuild/bin -lmtmd -lllama -lggml -lggml-base -Wl,-rpath,'$ORIGIN'
     mv build/complete-image build/bin
 }

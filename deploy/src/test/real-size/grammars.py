@@ -44,11 +44,11 @@ class Dog(BaseModel):
 
 class Node(BaseModel):
     value: int
-    next: "Node | None" = None
+    next: Node | None = None
 
 
 class Tree(BaseModel):
-    children: "list[Tree]"
+    children: list[Tree]
 
 
 class Number(BaseModel):
@@ -56,9 +56,9 @@ class Number(BaseModel):
 
 
 class Add(BaseModel):
-    left: "Expression"
+    left: Expression
     op: Literal["+"]
-    right: "Expression"
+    right: Expression
 
 
 class Subtract(Add):

@@ -12,7 +12,7 @@ shift
 mkdir -p "$into"
 if [ "$*" = keep ]; then exit; fi
 
-node_version=22.20.0
+node_version=26.15.1
 npm_state= # found or missing, once it was looked for
 
 this_system() {

@@ -9,7 +9,7 @@ import tools.jackson.databind.ObjectMapper;
 
 /**
  * Test cases for npm clients, defined in {@code src/test/npm/clients.mjs}. Skipped with a message
- * if Node.js 20, npm or the packages are unavailable.
+ * if Node.js 26, npm or the packages are unavailable.
  */
 final class NpmCases {
     private static final NpmFolder PACKAGES = new NpmFolder("npm");

@@ -11,13 +11,13 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * A folder of npm packages in the build directory. Installation is skipped with a message if
- * Node.js 20, npm or the packages are unavailable.
+ * Node.js 26, npm or the packages are unavailable.
  *
  * @param name the name of both the folder under {@code src/test} that has {@code package.json}, and
  *     the folder under {@code target}
  */
 record NpmFolder(String name) {
-    private static final int MIN_NODE_VERSION = 20;
+    private static final int MIN_NODE_VERSION = 26;
 
     Path path() {
         return Path.of("target", name).toAbsolutePath();
@@ -39,7 +39,7 @@ record NpmFolder(String name) {
             }
             String version = run("node", "--version").getFirst();
             if (Integer.parseInt(version.replaceAll("v(\\d+).*", "$1")) < MIN_NODE_VERSION) {
-                throw new IOException("Node.js is older than 20: " + version);
+                throw new IOException("Node.js is older than 26: " + version);
             }
             run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline");
             return true;

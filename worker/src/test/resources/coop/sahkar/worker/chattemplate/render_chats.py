@@ -95,7 +95,7 @@ def rendering(template, variables):
         return {"text": template.render(**json.loads(json.dumps(variables)))}
     except Refusal as refusal:
         return {"refusal": str(refusal)}
-    except (TemplateError, TypeError, ValueError):
+    except TemplateError, TypeError, ValueError:
         return {}
 
 
