@@ -81,10 +81,16 @@ public final class RemovalMonitor implements AutoCloseable {
      * Looks for a recovery before a coordinator serves, since former members may have a majority.
      */
     public Optional<String> recoveryBeforeServing() {
-        return CompletableFuture.supplyAsync(this::findRecovery, Thread::startVirtualThread)
-                .completeOnTimeout(
-                        Optional.empty(), time.stretch(STARTUP_WAIT_MILLIS), TimeUnit.MILLISECONDS)
-                .join();
+        CompletableFuture<Optional<String>> found =
+                CompletableFuture.supplyAsync(this::findRecovery, Thread::startVirtualThread);
+        long waitMillis = time.stretch(STARTUP_WAIT_MILLIS);
+        var _ =
+                time.timer()
+                        .schedule(
+                                () -> found.complete(Optional.empty()),
+                                waitMillis,
+                                TimeUnit.MILLISECONDS);
+        return found.join();
     }
 
     /** Polls for a running coordinator, which learns of an ordinary removal through Raft. */
