@@ -225,7 +225,7 @@ class ClientProvidersIT extends WithPool {
                                 request.with(sampled().logprobs(21).build()),
                         "top_a", request.with(sampled().extended(none.topA(Double.NaN)).build()),
                         "samplers", request.with(sampled().extended(none.samplers("best")).build()),
-                        "unmatched bracket",
+                        "grammar lacks \")\" at line 1, column 11",
                                 request.with(
                                         sampled().extended(none.grammar("root ::= (")).build()),
                         "cannot be combined",
