@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.audit;
 
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Counts audit trials by outcome since the coordinator started. Thread-safe. */
+/** Counts layer checks by outcome since the coordinator started. Thread-safe. */
 public final class AuditCounts {
     private final AtomicLong agreed = new AtomicLong();
     private final AtomicLong outvoted = new AtomicLong();
@@ -13,12 +13,6 @@ public final class AuditCounts {
         switch (finding) {
             case TrialResult.Agreed() -> agreed.incrementAndGet();
             case TrialResult.Outvoted() -> outvoted.incrementAndGet();
-            case TrialResult.OthersSuspected(var others) -> {
-                inconclusive.incrementAndGet();
-                lastInconclusiveReason =
-                        "the output of %s differed from that of two routes that agreed"
-                                .formatted(String.join(", ", others));
-            }
             case TrialResult.Inconclusive(var reason) -> {
                 inconclusive.incrementAndGet();
                 lastInconclusiveReason = worker + ": " + reason;
@@ -26,12 +20,12 @@ public final class AuditCounts {
         }
     }
 
-    /** Returns the number of trials in which a second route produced the same output. */
+    /** Returns the number of checks in which a witness agreed with the worker. */
     public long agreed() {
         return agreed.get();
     }
 
-    /** Returns the number of trials that the audited worker failed. */
+    /** Returns the number of checks that the worker failed. */
     public long outvoted() {
         return outvoted.get();
     }
@@ -40,7 +34,7 @@ public final class AuditCounts {
         return inconclusive.get();
     }
 
-    /** Returns why the last inconclusive trial was inconclusive; empty if there was none. */
+    /** Returns why the last inconclusive check was inconclusive; empty if there was none. */
     public String lastInconclusiveReason() {
         return lastInconclusiveReason;
     }

@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Fingerprints;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
@@ -74,8 +73,7 @@ final class CheckedWorker {
 
     /** True if it can take tasks now. */
     boolean isAvailable() {
-        return presence.state() == WorkerPresence.State.CONNECTED
-                && presence.traits().has(Capability.LAYER_CHECKS);
+        return presence.state() == WorkerPresence.State.CONNECTED;
     }
 
     List<ShardStatus> serving() {

@@ -67,6 +67,12 @@ public final class LayerAuditor {
      */
     private static final int MAX_RETRY_INTERVALS = 8;
 
+    /**
+     * At most one in this many workers is excluded automatically, though a first exclusion is
+     * always allowed. If more seem faulty, the cause is probably elsewhere.
+     */
+    private static final int WORKERS_PER_EXCLUSION = 4;
+
     private static final String SELF_TEST = "a self-test";
 
     /** A reason enters the public record, so a worker cannot choose its words. */
@@ -416,7 +422,7 @@ public final class LayerAuditor {
             case FAULTY -> {
                 counts.record(worker.id, new TrialResult.Outvoted());
                 worker.recheck = check.layers();
-                if (worker.stranger || Auditor.mayExclude(state, liveness.standings(state))) {
+                if (worker.stranger || mayExclude()) {
                     quarantine(worker.id, check.finding());
                 } else {
                     onDispute(worker, check, "a quarter of the workers are excluded already");
@@ -433,6 +439,16 @@ public final class LayerAuditor {
                 }
             }
         }
+    }
+
+    /** Only the members' workers count, and none that the pool has forgotten. */
+    private boolean mayExclude() {
+        WorkerStandings standings = liveness.standings(state);
+        List<String> ids =
+                state.workers().keySet().stream().filter(id -> !standings.isStranger(id)).toList();
+        long excluded =
+                ids.stream().filter(id -> state.members().excluded().containsKey(id)).count();
+        return excluded == 0 || (excluded + 1) * WORKERS_PER_EXCLUSION <= ids.size();
     }
 
     /**

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.audit;
 
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.proto.time.Time;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -23,8 +22,6 @@ public final class ModelFaults implements AutoCloseable {
     public static final int PROBE_INTERVAL_SECONDS = 30;
 
     private static final Logger LOG = LoggerFactory.getLogger(ModelFaults.class);
-    private static final String PROBE_PROMPT = "Once upon a time";
-    private static final int PROBE_TOKENS = 4;
 
     private final Map<String, String> causes = new ConcurrentHashMap<>();
     private final Predicate<String> published;
@@ -66,9 +63,7 @@ public final class ModelFaults implements AutoCloseable {
         try {
             causes.keySet().removeIf(published.negate());
             for (String modelId : causes.keySet()) {
-                ProbeRequest probe =
-                        new ProbeRequest(modelId, PROBE_PROMPT, false, PROBE_TOKENS, 0);
-                if (probes.run(probe, List.of(), List.of()) instanceof ProbeResult.Completed) {
+                if (probes.responds(modelId)) {
                     clear(modelId);
                 }
             }

@@ -1,28 +1,11 @@
 package coop.sahkar.coordinator.audit;
 
-import java.util.Collection;
-import java.util.List;
-
-/** Runs probe requests on routes of workers. */
+/** Tests whether a model responds. */
 public interface ProbeRunner {
     /**
-     * Runs a probe and waits, with a timeout, for the full completion.
+     * Generates a few tokens from a fixed prompt, and waits for them with a timeout.
      *
-     * @param avoid workers that must not be in the route
-     * @param prefer workers to include in the route where possible
+     * @return true if the generation completed on its first route
      */
-    ProbeResult run(ProbeRequest probe, Collection<String> avoid, Collection<String> prefer)
-            throws InterruptedException;
-
-    /**
-     * True if, on a route like that of {@link #run}, the first of these tokens that differs from
-     * the output is so close behind the best that rounding explains it: 8-bit rows on a slow link,
-     * or other batches.
-     */
-    boolean isNearTie(
-            ProbeRequest probe,
-            Collection<String> avoid,
-            Collection<String> prefer,
-            List<Integer> tokens)
-            throws InterruptedException;
+    boolean responds(String modelId) throws InterruptedException;
 }

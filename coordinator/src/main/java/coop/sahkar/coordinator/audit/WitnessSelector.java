@@ -9,7 +9,6 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
@@ -102,10 +101,7 @@ final class WitnessSelector {
      * A member's worker counts while it is offline too, or guests could admit each other at night.
      */
     private boolean isMemberWitness(CheckedWorker worker) {
-        return !worker.stranger
-                && !state.members().excluded().containsKey(worker.id)
-                && (!worker.presence.isReporting()
-                        || worker.presence.traits().has(Capability.LAYER_CHECKS));
+        return !worker.stranger && !state.members().excluded().containsKey(worker.id);
     }
 
     private double placedBytes(boolean ofGuests) {

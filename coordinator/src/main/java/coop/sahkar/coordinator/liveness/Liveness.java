@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Policy;
-import coop.sahkar.proto.Capability;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -210,15 +209,12 @@ public final class Liveness {
 
     /**
      * True if a worker gets no layers before it has passed a check. One that has layers has passed,
-     * and without a model there is no check. A guest's worker that cannot be checked never passes.
+     * and without a model there is no check.
      */
     public boolean isOnProbation(PoolState state, WorkerPresence worker) {
         String id = worker.workerId();
         if (!state.auditsWorkers() || state.models().isEmpty()) {
             return false;
-        }
-        if (!worker.traits().has(Capability.LAYER_CHECKS)) {
-            return worker.isReporting() && standings(state).isStranger(id);
         }
         return state.placement().of(id).isEmpty()
                 && !checks.findings(id).cleared()

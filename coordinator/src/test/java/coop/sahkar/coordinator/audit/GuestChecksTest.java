@@ -7,7 +7,6 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.PoolWithGuests;
 import coop.sahkar.coordinator.liveness.CheckBoard;
 import coop.sahkar.coordinator.liveness.ShardKey;
-import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.command.Command;
 import java.util.Map;
@@ -47,17 +46,6 @@ class GuestChecksTest {
         BAD_ROWS,
         /** Returns NaN for its whole shard, which a witness would have to download. */
         WHOLE_SHARD
-    }
-
-    @Test
-    void aGuestWithoutLayerChecksGetsNoLayers() {
-        pool.join("g-old", WorkerTraits.NONE);
-        pool.join("g-placed", WorkerTraits.NONE);
-        pool.join("m-old", WorkerTraits.NONE);
-        pool.serve("g-placed", ALL);
-        run(STEPS_PER_HOUR);
-
-        assertThat(barred()).containsExactlyInAnyOrder("g-old", "g-placed");
     }
 
     @ParameterizedTest
@@ -168,6 +156,21 @@ class GuestChecksTest {
         run(20);
 
         assertThat(everExcluded).contains("m3");
+    }
+
+    @Test
+    void atMostAQuarterOfTheMembersWorkersAreQuarantinedOnTestimony() {
+        serve("m1", "m2", "m3", "m4", "m5");
+        behave(Conduct.WRONG, "m1");
+        run(STEPS_PER_HOUR);
+        assertThat(everExcluded).containsExactly("m1");
+
+        behave(Conduct.WRONG, "m6");
+        serve("m6");
+        run(STEPS_PER_HOUR);
+
+        assertThat(everExcluded).containsExactly("m1");
+        assertThat(board.findings("m6").dispute()).contains("a quarter of the workers");
     }
 
     private void serve(String... ids) {

@@ -5,38 +5,20 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.testing.ManualTime;
 import java.time.Duration;
-import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
 
 class ModelFaultsTest {
-    private record OneHealthyModel(List<String> probed) implements ProbeRunner {
-        @Override
-        public ProbeResult run(
-                ProbeRequest request, Collection<String> avoid, Collection<String> prefer) {
-            probed.add(request.modelId());
-            return request.modelId().equals("healthy")
-                    ? new ProbeResult.Completed(List.of("a"), 1, List.of(1), "text")
-                    : new ProbeResult.Failed("NaN");
-        }
-
-        @Override
-        public boolean isNearTie(
-                ProbeRequest request,
-                Collection<String> avoid,
-                Collection<String> prefer,
-                List<Integer> tokens) {
-            throw new AssertionError("a model probe compares no outputs");
-        }
-    }
-
     @Test
     void aProbeClearsModelsThatRespondOrWereWithdrawn() {
         List<String> probed = new CopyOnWriteArrayList<>();
         try (ManualTime time = new ManualTime();
                 ModelFaults faults = new ModelFaults(id -> !id.equals("withdrawn"), time)) {
-            faults.start(new OneHealthyModel(probed));
+            faults.start(modelId -> {
+                probed.add(modelId);
+                return modelId.equals("healthy");
+            });
             List.of("healthy", "broken", "withdrawn").forEach(id -> faults.record(id, "NaN"));
             time.advance(Duration.ofSeconds(ModelFaults.PROBE_INTERVAL_SECONDS));
             await().until(() -> probed.size() == 2 && faults.cause("healthy").isEmpty());

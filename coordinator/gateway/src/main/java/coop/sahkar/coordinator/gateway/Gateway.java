@@ -51,9 +51,9 @@ import coop.sahkar.coordinator.gateway.core.Sunset;
 import coop.sahkar.coordinator.gateway.download.InstallerRoutes;
 import coop.sahkar.coordinator.gateway.forward.ForwardedCallers;
 import coop.sahkar.coordinator.gateway.forward.Forwarder;
-import coop.sahkar.coordinator.gateway.generation.AuditClient;
 import coop.sahkar.coordinator.gateway.generation.GatewayMetrics;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
+import coop.sahkar.coordinator.gateway.generation.ProbeClient;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.Callers;
@@ -156,9 +156,8 @@ public final class Gateway implements AutoCloseable {
             Coordinator coordinator, GatewayOptions options, OperatorTools tools) {
         Gateway gateway = startServer(coordinator, options, tools);
         coordinator.setLoadGauges(gateway::running, gateway::waiting);
-        AuditClient probes = new AuditClient(gateway.runner, new SecureRandom());
-        coordinator.audits().start(probes, gateway.runner::discardCachesOf);
-        coordinator.modelFaults().start(probes);
+        coordinator.audits().start(gateway.runner::discardCachesOf);
+        coordinator.modelFaults().start(new ProbeClient(gateway.runner, new SecureRandom()));
         return gateway;
     }
 

@@ -20,7 +20,6 @@ import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.Joining;
@@ -450,8 +449,7 @@ final class AccessTestPool implements AutoCloseable {
                         FakeWorker.hello(GUEST_WORKER)
                                 .setMemoryBytes(WORKER_MEMORY_BYTES)
                                 .setName(GUEST + "-pc")
-                                .setDirectLinks(true)
-                                .addCapabilities(Capability.LAYER_CHECKS.wireName()),
+                                .setDirectLinks(true),
                         false);
         advanceUntil(() -> state().workers().containsKey(GUEST_WORKER));
         return worker;

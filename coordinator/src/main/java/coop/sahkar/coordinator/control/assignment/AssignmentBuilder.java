@@ -11,7 +11,6 @@ import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
@@ -101,8 +100,7 @@ public final class AssignmentBuilder {
             assignment.setPrefetches(Prefetches.newBuilder().addAllShards(prefetches(workerId)));
         }
 
-        WorkerPresence worker = presence.get(workerId);
-        if (checks.isLeading() && worker != null && worker.traits().has(Capability.LAYER_CHECKS)) {
+        if (checks.isLeading() && presence.containsKey(workerId)) {
             Exclusion exclusion = state.members().excluded().get(workerId);
             assignment
                     .getChecksBuilder()
