@@ -165,6 +165,7 @@ class GuestChecksTest {
         run(STEPS_PER_HOUR);
         assertThat(everExcluded).containsExactly("m1");
 
+        behave(Conduct.DECLINES, "m1"); // or the two would agree, and m1 would return
         behave(Conduct.WRONG, "m6");
         serve("m6");
         run(STEPS_PER_HOUR);
