@@ -257,12 +257,11 @@ final class VirtualCoordinator {
         path.lastPrefetches = null;
         path.draining = false;
         WorkerTraits traits =
-                path.worker.isCurrentRelease
-                        ? WorkerTraits.of(
-                                Capability.SEVERAL_STAGES,
-                                Capability.GROWING_RESERVATIONS,
-                                Capability.PREFETCH)
-                        : WorkerTraits.NONE;
+                WorkerTraits.of(
+                        Capability.SEVERAL_STAGES,
+                        Capability.GROWING_RESERVATIONS,
+                        Capability.LAZY_TABLES,
+                        Capability.PREFETCH);
         path.lease = leases.attached(worker.id(), traits, world.nowMillis());
         attached.put(worker.id(), path);
         path.sendDown(() -> path.worker.control().onWelcome(path, stream));

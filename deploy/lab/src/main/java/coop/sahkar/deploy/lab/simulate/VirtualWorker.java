@@ -44,7 +44,7 @@ final class VirtualWorker {
     final String id;
     final Hardware hardware;
 
-    /** Whether it can be several stages of one route, grows its KV reservations, and prefetches. */
+    /** Whether it grants and understands credit. */
     final boolean isCurrentRelease;
 
     final VirtualUplink uplink = new VirtualUplink();
