@@ -70,7 +70,6 @@ import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.SegmentSource;
 import coop.sahkar.model.capacity.Candidate;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
@@ -764,12 +763,6 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     public boolean readsImages(String modelId) {
         ModelRecord model = log.state().models().get(modelId);
         return model != null && model.manifest().readsImages();
-    }
-
-    @Override
-    public boolean allWorkersHave(String model, Capability capability) {
-        return log.state().modelsNamed(model).stream()
-                .allMatch(found -> statusView.commonCapabilities(found).contains(capability));
     }
 
     @Override

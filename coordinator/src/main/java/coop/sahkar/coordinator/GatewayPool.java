@@ -20,7 +20,6 @@ import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.model.capacity.Candidate;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
@@ -125,15 +124,6 @@ public interface GatewayPool {
 
     /** True if the model with this id has a projector. */
     boolean readsImages(String modelId);
-
-    /**
-     * True if no worker that holds layers of the model lacks the capability.
-     *
-     * @param model the model's id or unique name
-     */
-    default boolean allWorkersHave(String model, Capability capability) {
-        return true;
-    }
 
     /** The request defaults of the model with this id; none if there is no such model. */
     ModelDefaultsStatus defaults(String modelId);

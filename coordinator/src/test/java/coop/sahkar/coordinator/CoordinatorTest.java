@@ -31,6 +31,7 @@ import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.proto.v1.TicketKey;
+import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
 import coop.sahkar.testing.ManualTime;
@@ -48,8 +49,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -269,6 +270,20 @@ class CoordinatorTest {
     }
 
     @Test
+    void refusesAWorkerFromBeforeTheBaseline() {
+        WorkerHello.Builder hello = FakeWorker.hello("old");
+        List<String> names = new ArrayList<>(hello.getCapabilitiesList());
+        names.remove("reasoning_phase");
+        FakeWorker old =
+                new FakeWorker(channel, hello.clearCapabilities().addAllCapabilities(names), false);
+
+        await().until(() -> old.ended);
+        assertThat(old.refusal())
+                .contains("worker old runs a release before 0.4.0", "sahkar upgrade");
+        assertThat(coordinator.pool().state().workers()).doesNotContainKey("old");
+    }
+
+    @Test
     void anotherStreamOfTheSameWorkerReplacesTheFirst() {
         FakeWorker first = workers("a").getFirst();
         FakeWorker second = workers("a").getFirst();
@@ -453,7 +468,7 @@ class CoordinatorTest {
     }
 
     @Test
-    void extendedSamplingIsRoutedOverWorkersThatSupportIt() {
+    void aRouteUsesOnlyWorkersWithTheRequiredCapability() {
         workers("old");
         String model = publish(1);
         awaitReady();
@@ -466,7 +481,7 @@ class CoordinatorTest {
                         null,
                         0,
                         "",
-                        Map.of(Capability.EXTENDED_SAMPLING, List.of("top_a")),
+                        Set.of(Capability.ENCODERS),
                         List.of(),
                         KvTerms.FIXED);
         assertThat(coordinator.routes().select(query))
@@ -474,25 +489,23 @@ class CoordinatorTest {
                         RouteResult.NoRoute.class,
                         noRoute -> {
                             assertThat(noRoute.problem().kind())
-                                    .isEqualTo(Problem.Kind.INVALID_REQUEST);
-                            assertThat(noRoute.problem().field()).isEqualTo("top_a");
+                                    .isEqualTo(Problem.Kind.MODEL_INCOMPLETE);
                             assertThat(noRoute.problem().message())
-                                    .isEqualTo(
-                                            "No route supports this use of top_a. Worker old: it is too old for extended samplers; upgrade it. Until then, leave that out.");
+                                    .contains(
+                                            "do not support encoder models now. Worker old: it is too old for encoder models; upgrade it");
                         });
-        assertThat(selectTicket(model, 64, Set.of()).ticket().extendedSampling()).isFalse();
+        assertThat(selectTicket(model, 64, Set.of()).ticket().required()).isEmpty();
 
-        FakeWorker.withExtendedSampling(channel, "new");
+        new FakeWorker(channel, FakeWorker.hello("new").addCapabilities("encoders"), false);
         RouteResult result =
                 await().until(
                                 () -> coordinator.routes().select(query),
                                 RouteResult.Found.class::isInstance);
         Ticket ticket = ((RouteResult.Found) result).route().ticket().ticket();
         assertThat(ticket.stages()).allMatch(stage -> stage.workerId().equals("new"));
-        assertThat(ticket.extendedSampling()).isTrue();
+        assertThat(ticket.required()).containsExactly(Capability.ENCODERS);
         assertThat(coordinator.status().getWorkersList())
-                .filteredOn(
-                        worker -> worker.getMissingCapabilitiesList().contains("extended_sampling"))
+                .filteredOn(worker -> worker.getMissingCapabilitiesList().contains("encoders"))
                 .extracting(worker -> worker.getHello().getWorkerId())
                 .containsExactly("old");
     }
@@ -541,7 +554,7 @@ class CoordinatorTest {
                         null,
                         0,
                         "",
-                        Map.of(),
+                        Set.of(),
                         List.of(),
                         KvTerms.FIXED);
         return coordinator.routes().select(query);

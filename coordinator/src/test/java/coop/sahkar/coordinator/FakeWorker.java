@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.Assignment;
@@ -18,6 +19,7 @@ import coop.sahkar.proto.v1.WorkerReport;
 import io.grpc.Channel;
 import io.grpc.stub.StreamObserver;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /** A fake worker that immediately reports its assigned shards as serving. */
@@ -43,11 +45,6 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
         this(channel, hello(id, memoryBytes, protocolVersion), defersServing);
     }
 
-    /** A worker that announces extended sampling; all others here are like released workers. */
-    static FakeWorker withExtendedSampling(Channel channel, String id) {
-        return new FakeWorker(channel, hello(id).setExtendedSampling(true), false);
-    }
-
     public FakeWorker(Channel channel, WorkerHello.Builder hello, boolean defersServing) {
         this.id = hello.getWorkerId();
         this.defersServing = defersServing;
@@ -60,7 +57,7 @@ public final class FakeWorker implements StreamObserver<CoordinatorMessage> {
     }
 
     private static WorkerHello.Builder hello(String id, long memoryBytes, int protocolVersion) {
-        return WorkerHello.newBuilder()
+        return Capabilities.announce(WorkerHello.newBuilder(), Set.of())
                 .setProtocol(
                         ProtocolVersion.newBuilder()
                                 .setSpeaks(protocolVersion)

@@ -1,24 +1,38 @@
 package coop.sahkar.proto;
 
-import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.Ticket;
 import coop.sahkar.proto.v1.WorkerHello;
-import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.List;
-import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
  * Reads and writes {@link Capability} sets in protobuf messages. They travel as names, of which
- * unknown ones are ignored. Older releases know only boolean flags; a new capability gets none.
+ * unknown ones are ignored.
  */
 @Internal
 public final class Capabilities {
-    /** What {@code v09_models} means from a worker that lists no architectures. Never extend it. */
-    private static final String V09_ARCHITECTURES =
-            "qwen2vl mistral4 deepseek32 minimax-m3 glm-dsa step35 mimo2 glm5-next qwen4exp deepseek4 deepseek41 kimi-k3";
+    /**
+     * What every worker has since 0.4.0. Nothing here depends on these names, but a coordinator of
+     * 0.4.0 takes a worker that omits one for an older one.
+     */
+    static final List<String> BASELINE =
+            List.of(
+                    "several_stages",
+                    "extended_sampling",
+                    "growing_reservations",
+                    "lazy_tables",
+                    "prefetch",
+                    "layer_checks",
+                    "extended_limits",
+                    "reasoning_budget",
+                    "reasoning_phase");
+
+    /** A head of 0.4.0 ignores or refuses these features unless its ticket names them. */
+    private static final List<String> BASELINE_IN_TICKETS =
+            List.of("extended_limits", "reasoning_budget", "reasoning_phase");
 
     /** Marks the entries of {@code architectures} that name one which the worker can split. */
     private static final String SPLIT_PREFIX = "split:";
@@ -51,67 +65,53 @@ public final class Capabilities {
                 : SPLIT_PREFIX + architecture;
     }
 
-    /** Returns the capabilities that a request's parameters need, each with those parameters. */
-    public static Map<Capability, List<String>> neededBy(GenerateRequest request) {
-        Map<Capability, List<String>> needed = new EnumMap<>(Capability.class);
-        needed.put(Capability.EXTENDED_SAMPLING, ExtendedSampling.used(request.getSampling()));
-        needed.put(Capability.EXTENDED_LIMITS, BaseLimits.exceededBy(request));
-        needed.values().removeIf(List::isEmpty);
-        return needed;
+    public static WorkerHello.Builder announce(WorkerHello.Builder hello, Set<Capability> all) {
+        return hello.addAllCapabilities(BASELINE)
+                .addAllCapabilities(all.stream().sorted().map(Capability::wireName).toList());
     }
 
-    public static WorkerHello.Builder announce(WorkerHello.Builder hello, Set<Capability> all) {
-        return hello.addAllCapabilities(all.stream().sorted().map(Capability::wireName).toList())
-                .setSeveralStages(all.contains(Capability.SEVERAL_STAGES))
-                .setExtendedSampling(all.contains(Capability.EXTENDED_SAMPLING))
-                .setFlashAttention(all.contains(Capability.FLASH_ATTENTION))
-                .setGrowingReservations(all.contains(Capability.GROWING_RESERVATIONS))
-                .setEncoders(all.contains(Capability.ENCODERS))
-                .setV09Models(all.contains(Capability.V09_MODELS))
-                .setImageRows(all.contains(Capability.IMAGE_ROWS))
-                .setImageEncoder(all.contains(Capability.IMAGE_ENCODER));
+    /** Refuses a worker from before 0.4.0, which has the same protocol version. */
+    public static Optional<Problem> checkBaseline(WorkerHello hello, String peerName) {
+        return hello.getCapabilitiesList().containsAll(BASELINE)
+                ? Optional.empty()
+                : Optional.of(
+                        Problem.of(
+                                Problem.Kind.PROTOCOL,
+                                "%s runs a release before 0.4.0, which this pool no longer accepts; run 'sahkar upgrade' there, or install the current release."
+                                        .formatted(peerName)));
     }
 
     public static Set<Capability> announcedBy(WorkerHello hello) {
-        Set<Capability> all = named(hello.getCapabilitiesList());
-        addIf(all, Capability.SEVERAL_STAGES, hello.getSeveralStages());
-        addIf(all, Capability.EXTENDED_SAMPLING, hello.getExtendedSampling());
-        addIf(all, Capability.FLASH_ATTENTION, hello.getFlashAttention());
-        addIf(all, Capability.GROWING_RESERVATIONS, hello.getGrowingReservations());
-        addIf(all, Capability.ENCODERS, hello.getEncoders());
-        addIf(all, Capability.V09_MODELS, hello.getV09Models());
-        addIf(all, Capability.IMAGE_ROWS, hello.getImageRows());
-        addIf(all, Capability.IMAGE_ENCODER, hello.getImageEncoder());
-        return all;
+        return named(hello.getCapabilitiesList());
     }
 
     /** Returns the architectures that a worker announces, up to the limits. */
     public static Set<String> architectures(WorkerHello hello) {
-        if (hello.getArchitecturesCount() == 0 && hello.getV09Models()) {
-            return Set.of(V09_ARCHITECTURES.split(" ", -1));
-        }
+
         return hello.getArchitecturesList().stream()
                 .filter(name -> name.length() <= Limits.MAX_MODEL_NAME)
                 .limit(Limits.MAX_ARCHITECTURES)
                 .collect(Collectors.toUnmodifiableSet());
     }
 
-    /** Names only the capabilities without a flag, since resume tokens must hold the ticket. */
+    /** Images have a flag, which a node of 0.4.0 also writes instead of their name. */
     static Ticket.Builder require(Ticket.Builder ticket, Set<Capability> required) {
-        for (Capability capability : required.stream().sorted().toList()) {
-            switch (capability) {
-                case EXTENDED_SAMPLING -> ticket.setExtendedSampling(true);
-                case IMAGE_ROWS -> ticket.setImages(true);
-                default -> ticket.addRequiredCapabilities(capability.wireName());
-            }
-        }
-        return ticket;
+        return ticket.setExtendedSampling(true)
+                .addAllRequiredCapabilities(BASELINE_IN_TICKETS)
+                .addAllRequiredCapabilities(
+                        required.stream()
+                                .filter(capability -> capability != Capability.IMAGE_ROWS)
+                                .sorted()
+                                .map(Capability::wireName)
+                                .toList())
+                .setImages(required.contains(Capability.IMAGE_ROWS));
     }
 
-    public static Set<Capability> requiredBy(Ticket ticket) {
+    static Set<Capability> requiredBy(Ticket ticket) {
         Set<Capability> required = named(ticket.getRequiredCapabilitiesList());
-        addIf(required, Capability.EXTENDED_SAMPLING, ticket.getExtendedSampling());
-        addIf(required, Capability.IMAGE_ROWS, ticket.getImages());
+        if (ticket.getImages()) {
+            required.add(Capability.IMAGE_ROWS);
+        }
         return required;
     }
 
@@ -120,11 +120,5 @@ public final class Capabilities {
         Set<Capability> known = EnumSet.allOf(Capability.class);
         known.removeIf(capability -> !wireNames.contains(capability.wireName()));
         return known;
-    }
-
-    private static void addIf(Set<Capability> set, Capability capability, boolean flag) {
-        if (flag) {
-            set.add(capability);
-        }
     }
 }

@@ -3,17 +3,11 @@ package coop.sahkar.proto;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.TextBias;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
 /**
- * The sampling parameters that older workers do not know, and their ranges.
- *
- * <p>Every stage parses the sampling parameters and serializes them again for the next, so one
- * older worker anywhere in a route would drop these. Workers therefore announce support, and
- * coordinators route such requests over supporting workers only and record that in the {@link
- * Ticket}. A head rejects such a request, or a repaired route for it, without that record.
+ * The ranges of the sampling parameters in {@link ExtendedSamplingMessage}, and of the text bias.
  */
 @Internal
 public final class ExtendedSampling {
@@ -22,27 +16,6 @@ public final class ExtendedSampling {
     private static final int MAX_MIN_KEEP = 1 << 24;
 
     private ExtendedSampling() {}
-
-    /** The API names of the extended parameters in use; empty if any worker can serve these. */
-    public static List<String> used(SamplingMessage sampling) {
-        ExtendedSamplingMessage extended = sampling.getExtended();
-        List<String> used = new ArrayList<>();
-        addIf(used, "top_n_sigma", extended.getTopNSigma() != 0);
-        addIf(used, "top_a", extended.getTopA() != 0);
-        addIf(used, "dry_multiplier", extended.getDryMultiplier() != 0);
-        addIf(used, "xtc_probability", extended.getXtcProbability() != 0);
-        addIf(used, "dynatemp_range", extended.getDynatempRange() != 0);
-        addIf(used, "min_keep", extended.getMinKeep() > 1);
-        addIf(used, "samplers", extended.getSamplersCount() > 0);
-        addIf(used, "logit_bias", sampling.getTextBiasCount() > 0);
-        return used;
-    }
-
-    private static void addIf(List<String> names, String name, boolean condition) {
-        if (condition) {
-            names.add(name);
-        }
-    }
 
     /** The first extended parameter that is out of range, if any. */
     public static Optional<Problem> check(SamplingMessage sampling) {

@@ -115,12 +115,6 @@ public final class ModelDefaults {
                 .toList();
     }
 
-    /** True if XTC is on or the sampler order is changed; see {@link ExtendedSampling}. */
-    public boolean needsExtendedSampling() {
-        return !values.getOrDefault(DefaultParameter.XTC_PROBABILITY, "0").equals("0")
-                || !samplers().equals(samplers().stream().sorted().toList());
-    }
-
     /** Returns these values, and the fallback's for the other parameters. */
     public ModelDefaults orElse(ModelDefaults fallback) {
         Map<DefaultParameter, String> merged = new EnumMap<>(DefaultParameter.class);

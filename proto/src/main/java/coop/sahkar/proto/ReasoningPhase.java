@@ -8,8 +8,6 @@ import coop.sahkar.proto.v1.GenerateRequest;
  */
 @Internal
 public final class ReasoningPhase {
-    /** The name under which a response reports that older workers ignore the phase. */
-    public static final String PARAMETER = "reasoning";
 
     private ReasoningPhase() {}
 
@@ -20,9 +18,9 @@ public final class ReasoningPhase {
     }
 
     /**
-     * True if the result can depend on {@link Capability#REASONING_PHASE}. A strict grammar applies
-     * from the first token if the request turns reasoning off or continues a message, and for gRPC
-     * clients that parse the whole text.
+     * True if the result can depend on where the reasoning ends. A strict grammar applies from the
+     * first token if the request turns reasoning off or continues a message, and for gRPC clients
+     * that parse the whole text.
      */
     public static boolean affects(GenerateRequest request) {
         if (!request.hasChat()) {
@@ -38,10 +36,5 @@ public final class ReasoningPhase {
         return !request.getSampling().getGrammar().isEmpty()
                 || request.getStopCount() > 0
                 || request.getSampling().getStopTokensCount() > 0;
-    }
-
-    /** True if the request is affected, and every stage of its route has the capability. */
-    public static boolean applies(GenerateRequest request, Ticket ticket) {
-        return affects(request) && ticket.required().contains(Capability.REASONING_PHASE);
     }
 }

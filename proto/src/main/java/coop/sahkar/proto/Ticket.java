@@ -20,7 +20,7 @@ import java.util.Set;
  * @param generation the placement that the route was selected from
  * @param required the capabilities that every worker of the route has; repairs must preserve this
  * @param tailKey the public key to which the head encrypts what only the tail needs; empty if the
- *     route has no middle stage, or a worker that lacks this feature
+ *     route has no middle stage
  * @param servedBy the names of the accounts whose workers may serve the session; empty for any.
  *     Repairs must preserve this
  * @param kv how the session competes for KV cache
@@ -40,64 +40,7 @@ public record Ticket(
         ByteString tailKey,
         List<String> servedBy,
         KvTerms kv) {
-    /** A ticket whose maximum length is reserved. */
-    public Ticket(
-            SessionId session,
-            int epoch,
-            String modelId,
-            int blockCount,
-            List<RouteStage> stages,
-            String account,
-            int maxPositions,
-            long expiresAtMillis,
-            long generation,
-            boolean extendedSampling,
-            ByteString tailKey,
-            List<String> servedBy) {
-        this(
-                session,
-                epoch,
-                modelId,
-                blockCount,
-                stages,
-                account,
-                maxPositions,
-                expiresAtMillis,
-                generation,
-                extendedSampling ? Set.of(Capability.EXTENDED_SAMPLING) : Set.of(),
-                tailKey,
-                servedBy,
-                KvTerms.FIXED);
-    }
-
-    /** A ticket without a tail key, which any worker may serve. */
-    public Ticket(
-            SessionId session,
-            int epoch,
-            String modelId,
-            int blockCount,
-            List<RouteStage> stages,
-            String account,
-            int maxPositions,
-            long expiresAtMillis,
-            long generation,
-            boolean extendedSampling) {
-        this(
-                session,
-                epoch,
-                modelId,
-                blockCount,
-                stages,
-                account,
-                maxPositions,
-                expiresAtMillis,
-                generation,
-                extendedSampling,
-                ByteString.EMPTY,
-                List.of());
-    }
-
-    /** A ticket whose route may include workers without extended sampling. */
+    /** A ticket that any workers may serve, and whose maximum length is reserved. */
     public Ticket(
             SessionId session,
             int epoch,
@@ -118,7 +61,10 @@ public record Ticket(
                 maxPositions,
                 expiresAtMillis,
                 generation,
-                false);
+                Set.of(),
+                ByteString.EMPTY,
+                List.of(),
+                KvTerms.FIXED);
     }
 
     /**
@@ -163,10 +109,6 @@ public record Ticket(
         changed.addAll(required);
         changed.removeIf(capability -> capability == Capability.IMAGE_ROWS && !newImages);
         return with(epoch, stages, changed, tailKey, servedBy, kv);
-    }
-
-    public boolean extendedSampling() {
-        return required.contains(Capability.EXTENDED_SAMPLING);
     }
 
     public boolean images() {

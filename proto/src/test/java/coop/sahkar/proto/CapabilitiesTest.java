@@ -2,58 +2,20 @@ package coop.sahkar.proto;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.google.protobuf.Descriptors.FieldDescriptor;
 import coop.sahkar.proto.v1.WorkerHello;
-import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 class CapabilitiesTest {
-    /** The flags that released workers send, and that released coordinators read. */
-    private static final List<String> FLAGS =
-            List.of(
-                    "several_stages",
-                    "extended_sampling",
-                    "flash_attention",
-                    "growing_reservations",
-                    "encoders",
-                    "v09_models",
-                    "image_rows",
-                    "image_encoder");
 
     @Test
-    void eachReleasedFlagIsReadAndWrittenAsItsCapability() {
-        for (String name : FLAGS) {
-            FieldDescriptor flag = WorkerHello.getDescriptor().findFieldByName(name);
-            WorkerHello released = WorkerHello.newBuilder().setField(flag, true).build();
-
-            Set<Capability> read = Capabilities.announcedBy(released);
-
-            assertThat(read).extracting(Capability::wireName).containsExactly(name);
-            assertThat(Capabilities.announce(WorkerHello.newBuilder(), read).build())
-                    .isEqualTo(released.toBuilder().addCapabilities(name).build());
-        }
-    }
-
-    @Test
-    void aNameNeedsNoFlagAndUnknownNamesAreIgnored() {
+    void unknownNamesAreIgnored() {
         WorkerHello hello =
                 WorkerHello.newBuilder()
                         .addCapabilities("future")
                         .addCapabilities("encoders")
                         .build();
         assertThat(Capabilities.announcedBy(hello)).containsExactly(Capability.ENCODERS);
-    }
-
-    @Test
-    void aListOfArchitecturesOverridesTheReleasedFlag() {
-        WorkerHello.Builder hello = WorkerHello.newBuilder();
-        assertThat(Capabilities.architectures(hello.build())).isEmpty();
-        assertThat(Capabilities.architectures(hello.setV09Models(true).build()))
-                .hasSize(12)
-                .contains("qwen2vl", "kimi-k3");
-        assertThat(Capabilities.architectures(hello.addArchitectures("future").build()))
-                .containsExactly("future");
     }
 
     @Test
@@ -68,16 +30,44 @@ class CapabilitiesTest {
                 .doesNotContain(tooLong);
     }
 
+    /** Such a fallback belongs at the entrance, in {@link Capabilities#checkBaseline}. */
     @Test
-    void aTicketNamesOnlyTheCapabilitiesThatHaveNoFlag() {
-        Set<Capability> required =
-                Set.of(Capability.EXTENDED_SAMPLING, Capability.IMAGE_ROWS, Capability.ENCODERS);
+    void nothingCanDependOnACapabilityOfTheBaseline() {
+        assertThat(Capabilities.named(Capabilities.BASELINE)).isEmpty();
+    }
+
+    @Test
+    void aHelloNamesWhatACoordinatorOfTheBaselineLooksFor() {
+        WorkerHello hello =
+                Capabilities.announce(WorkerHello.newBuilder(), Set.of(Capability.ENCODERS))
+                        .build();
+
+        assertThat(hello.getCapabilitiesList())
+                .containsExactlyInAnyOrder(
+                        "encoders",
+                        "extended_limits",
+                        "extended_sampling",
+                        "growing_reservations",
+                        "layer_checks",
+                        "lazy_tables",
+                        "prefetch",
+                        "reasoning_budget",
+                        "reasoning_phase",
+                        "several_stages");
+        assertThat(Capabilities.checkBaseline(hello, "worker w")).isEmpty();
+    }
+
+    @Test
+    void aTicketNamesWhatAHeadOfTheBaselineLooksFor() {
+        Set<Capability> required = Set.of(Capability.IMAGE_ROWS, Capability.ENCODERS);
 
         var wire = Capabilities.require(coop.sahkar.proto.v1.Ticket.newBuilder(), required).build();
 
         assertThat(wire.getExtendedSampling()).isTrue();
         assertThat(wire.getImages()).isTrue();
-        assertThat(wire.getRequiredCapabilitiesList()).containsExactly("encoders");
+        assertThat(wire.getRequiredCapabilitiesList())
+                .containsExactly(
+                        "extended_limits", "reasoning_budget", "reasoning_phase", "encoders");
         assertThat(Capabilities.requiredBy(wire)).isEqualTo(required);
     }
 }

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.liveness;
 
-import coop.sahkar.proto.Capability;
 import java.util.List;
 import java.util.Map;
 
@@ -134,11 +133,6 @@ public record WorkerPresence(
     /** True if other workers can connect to it, directly or through the relay. */
     public boolean isReachable() {
         return reach == Reach.DIRECT || reach == Reach.RELAYED;
-    }
-
-    /** True if it can serve several stages of a route whose workers all support that. */
-    public boolean multiStage() {
-        return traits.has(Capability.SEVERAL_STAGES);
     }
 
     /** True if placement still counts on this worker. */

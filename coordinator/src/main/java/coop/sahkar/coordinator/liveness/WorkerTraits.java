@@ -27,7 +27,7 @@ public record WorkerTraits(
 
     private static final long MIN_STEADY_MILLIS = 3 * 60 * 60_000;
 
-    /** A worker of the oldest release. */
+    /** A worker with the oldest llama.cpp, or one that has not reported. */
     public static final WorkerTraits NONE = of();
 
     /** The shortest time before the end of a donor's hours at which the pool prepares for it. */

@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.routing.Coverage;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
@@ -26,9 +25,7 @@ final class ActiveShards {
         /** It can be prefetched beside the assigned shards. */
         PENDING,
         /** The disk has no room until an assigned shard is gone. */
-        NO_ROOM,
-        /** The worker's release cannot prefetch. */
-        UNSUPPORTED
+        NO_ROOM
     }
 
     private final Placement placement;
@@ -190,14 +187,10 @@ final class ActiveShards {
         together.stream()
                 .filter(other -> other.workerId().equals(worker.id()))
                 .forEach(other -> files.add(other.shard()));
-        boolean prefetches = worker.traits().has(Capability.PREFETCH);
-        if (prefetches && fitsDisk(worker, files)) {
+        if (fitsDisk(worker, files)) {
             return Readiness.PENDING;
         }
-        if (hasLayers(replica)) {
-            return Readiness.READY;
-        }
-        return prefetches ? Readiness.NO_ROOM : Readiness.UNSUPPORTED;
+        return hasLayers(replica) ? Readiness.READY : Readiness.NO_ROOM;
     }
 
     /** Returns those of the shards that can be prefetched, and are not on their disks yet. */

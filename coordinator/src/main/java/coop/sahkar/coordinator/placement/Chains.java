@@ -1,16 +1,10 @@
 package coop.sahkar.coordinator.placement;
 
-import com.google.common.collect.LinkedHashMultiset;
-import com.google.common.collect.Multiset;
 import coop.sahkar.proto.Span;
-import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.Collection;
-import java.util.Deque;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -18,8 +12,6 @@ import java.util.function.Predicate;
 
 /** Functions on chains: sequences of contiguous spans that cover a model. */
 final class Chains {
-    /** The stages that a search for distinct workers may try. */
-    private static final int MAX_TRIES = 10_000;
 
     private Chains() {}
 
@@ -64,39 +56,9 @@ final class Chains {
         return maxKvCells(blocks, cells);
     }
 
-    /**
-     * True if the router finds a route through these replicas, which is what "served" means: a
-     * chain whose workers are all different, or can all serve several stages.
-     */
+    /** True if these replicas form a chain, which is what "served" means. */
     static boolean hasRoute(int blocks, List<Replica> replicas) {
-        if (covers(blocks, replicas, Replica::multiStage)) {
-            return true;
-        }
-        if (!covers(blocks, replicas, _ -> true)) {
-            return false;
-        }
-        Multiset<String> shardCounts = LinkedHashMultiset.create();
-        replicas.forEach(replica -> shardCounts.add(replica.workerId()));
-        // Only the workers with several shards can be used twice, so only they tell prefixes apart.
-        record Prefix(int end, Set<String> used) {}
-        Deque<Prefix> open = new ArrayDeque<>(List.of(new Prefix(0, Set.of())));
-        Set<Prefix> seen = new LinkedHashSet<>();
-        while (!open.isEmpty() && seen.size() < MAX_TRIES && open.getLast().end() < blocks) {
-            Prefix prefix = open.removeLast();
-            for (Replica next : replicas) {
-                if (next.span().first() == prefix.end()
-                        && !prefix.used().contains(next.workerId())) {
-                    Set<String> used = new TreeSet<>(prefix.used());
-                    used.add(next.workerId());
-                    used.removeIf(worker -> shardCounts.count(worker) == 1);
-                    Prefix longer = new Prefix(next.span().end(), used);
-                    if (seen.add(longer)) {
-                        open.add(longer);
-                    }
-                }
-            }
-        }
-        return open.stream().anyMatch(prefix -> prefix.end() == blocks);
+        return covers(blocks, replicas, _ -> true);
     }
 
     /** Counts the single points of failure: the workers without which no chain remains. */

@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.cost.Turn;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -118,7 +117,7 @@ public record Forecast(
             long bytes =
                     diskBytes.computeIfAbsent(worker.id(), _ -> storedBytes(pool, worker))
                             + model.footprint().weightBytes(shard.span());
-            if (worker.spec().traits().has(Capability.PREFETCH) && worker.spec().diskHolds(bytes)) {
+            if (worker.spec().diskHolds(bytes)) {
                 diskBytes.put(worker.id(), bytes);
                 spans.computeIfAbsent(worker.id(), _ -> new ArrayList<>()).add(shard.span());
             }

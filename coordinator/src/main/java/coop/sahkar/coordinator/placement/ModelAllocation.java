@@ -183,21 +183,11 @@ final class ModelAllocation {
                         : worker.accepts(this, span) && worker.isWorthDownloading(this, span));
     }
 
-    /**
-     * True if the span can be assigned in addition to the worker's other shards of this model. If a
-     * worker can appear only once in a route, those shards must have replicas elsewhere.
-     */
-    boolean canAssignAdditional(
-            WorkerAllocation worker, Span span, int kvCells, boolean multiStage) {
-        for (PlannedShard existing : worker.shards()) {
-            boolean disjoint =
-                    existing.span().end() <= span.first() || span.end() <= existing.span().first();
-            if (existing.model() == this
-                    && !(disjoint && (multiStage || replicaCount(existing.span()) > 1))) {
-                return false;
-            }
-        }
-        return fitsAsSpare(worker, span, kvCells);
+    /** True if the span can be assigned in addition to the worker's other shards of this model. */
+    boolean canAssignAdditional(WorkerAllocation worker, Span span, int kvCells) {
+        return worker.shards().stream()
+                        .noneMatch(other -> other.model() == this && other.span().overlaps(span))
+                && fitsAsSpare(worker, span, kvCells);
     }
 
     PlannedShard assign(WorkerAllocation worker, Span span, int kvCells) {

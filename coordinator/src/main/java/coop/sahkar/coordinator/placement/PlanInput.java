@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.placement;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.memory.KvMode;
 import java.util.ArrayList;
 import java.util.List;
@@ -91,13 +90,6 @@ public record PlanInput(
             int kvPositions,
             int minKvPositions) {
         this(workers, List.of(), models, current, kvPositions, minKvPositions);
-    }
-
-    /** True if all reporting workers can serve several stages of one route. */
-    boolean supportsMultiStage() {
-        return workers.stream()
-                .filter(PlanWorker::reporting)
-                .allMatch(worker -> worker.traits().has(Capability.SEVERAL_STAGES));
     }
 
     /** True if all workers have reported their state. */

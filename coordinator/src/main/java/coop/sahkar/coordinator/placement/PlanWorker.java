@@ -149,8 +149,7 @@ public record PlanWorker(
         KvMode mode =
                 model.modeFor(
                         span, kvCells, lentBytes() + reservedBytes, KvMode.usualFor(traits::has));
-        return model.memoryBytes(span, kvCells, mode)
-                + (mayHave(Capability.LAZY_TABLES) ? 0 : model.lazyBytes(span));
+        return model.memoryBytes(span, kvCells, mode);
     }
 
     /** True unless it is known to lack the capability. */

@@ -106,12 +106,7 @@ final class PrimaryChains {
         } else {
             improve(model, false);
         }
-        if (model.primary().isEmpty()
-                && model.isCovered()
-                && !input.supportsMultiStage()
-                && !active.isServed(model.spec())) {
-            extraShards(model).forEach(model::remove);
-        }
+
         if (model.primary().isEmpty() || model.kvCells() < contextCells(model)) {
             model.missingBytes =
                     ShortfallMessages.missingBytes(

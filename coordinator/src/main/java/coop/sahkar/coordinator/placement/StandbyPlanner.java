@@ -12,8 +12,7 @@ import java.util.TreeSet;
 /**
  * Adds standby replicas for spans with a single holder when no worker outside the model has memory
  * for a full-size replica. A worker then takes a second span next to its own, or a span with a
- * smaller KV cache. A worker that can appear only once in a route takes a second span only if its
- * own span has other replicas that suffice without it.
+ * smaller KV cache.
  *
  * <p>It uses leftover memory: nothing else relies on a standby shard, and it yields to any other
  * shard.
@@ -25,7 +24,7 @@ final class StandbyPlanner {
     private final ModelAllocation model;
     private final List<WorkerAllocation> workers;
     private final int minCells;
-    private final boolean multiStage;
+
     private final boolean allowNew;
 
     /**
@@ -35,7 +34,7 @@ final class StandbyPlanner {
         this.model = model;
         this.workers = workers;
         this.minCells = input.minKvPositions();
-        this.multiStage = input.supportsMultiStage();
+
         this.allowNew = input.allReporting();
     }
 
@@ -90,7 +89,7 @@ final class StandbyPlanner {
         List<PlannedShard> assigned = new ArrayList<>();
         for (Span span : List.copyOf(model.spans())) {
             boolean needed = isCritical(model, span);
-            if (needed && multiStage && assigned.size() < MAX_PER_MODEL) {
+            if (needed && assigned.size() < MAX_PER_MODEL) {
                 List<PlannedShard> parts = keepParts(span, cells);
                 assigned.addAll(parts);
                 needed = parts.isEmpty();
@@ -98,7 +97,7 @@ final class StandbyPlanner {
             while (assigned.size() < MAX_PER_MODEL && needed) {
                 Optional<WorkerAllocation> standby = pickWorker(span, cells);
                 standby.ifPresent(worker -> assigned.add(model.assign(worker, span, cells)));
-                needed = standby.isPresent() && usableReplicas(span) < 2;
+                needed = standby.isPresent() && model.replicaCount(span) < 2;
             }
         }
         return assigned;
@@ -121,7 +120,7 @@ final class StandbyPlanner {
                         && !part.equals(span)
                         && cells >= minPartCells
                         && worker.spec().serves(shard)
-                        && model.canAssignAdditional(worker, part, cells, multiStage)) {
+                        && model.canAssignAdditional(worker, part, cells)) {
                     parts.add(model.assign(worker, part, cells));
                     end = part.end();
                 }
@@ -132,20 +131,6 @@ final class StandbyPlanner {
             parts.forEach(model::remove);
         }
         return List.of();
-    }
-
-    /**
-     * Counts the replicas of a span that a session can use with the worst choice of head. A session
-     * stays on its head, which may be unable to serve another stage as well.
-     */
-    private int usableReplicas(Span span) {
-        boolean onHeadWorker =
-                !multiStage
-                        && !span.isHead()
-                        && model.shards().stream()
-                                .filter(shard -> shard.span().equals(span))
-                                .anyMatch(shard -> holdsHead(shard.worker(), model));
-        return model.replicaCount(span) - (onHeadWorker ? 1 : 0);
     }
 
     /** True if the span has one holder and that worker is a single point of failure. */
@@ -186,7 +171,7 @@ final class StandbyPlanner {
 
     private boolean isEligible(WorkerAllocation worker, Span span, int cells) {
         return (allowNew || worker.assignedAtLeast(model, span, cells) != null)
-                && model.canAssignAdditional(worker, span, cells, multiStage);
+                && model.canAssignAdditional(worker, span, cells);
     }
 
     private static boolean holdsHead(WorkerAllocation worker, ModelAllocation model) {

@@ -20,7 +20,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
-import java.util.SortedSet;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
@@ -182,11 +181,7 @@ public final class PoolRouteRepairer implements RouteRepairer {
                 request.preferred().stream().sorted().map(PreferredStage::required).toList();
         RouteCriteria terms =
                 RouteCriteria.of(
-                                current.maxPositions(),
-                                prefer,
-                                RouteQuery.REQUIRED_BONUS_MICROS,
-                                seed)
-                        .withMultiStage(multiStageWorkers(repair, surviving));
+                        current.maxPositions(), prefer, RouteQuery.REQUIRED_BONUS_MICROS, seed);
         long now = liveness.clockMillis();
         LinkCosts linkCosts = losses.withPenalties(new MeasuredLinkCosts(latencies, now), now);
         // A preferred worker's report already counts this session's reservation.
@@ -198,20 +193,6 @@ public final class PoolRouteRepairer implements RouteRepairer {
         Function<List<StageOffer>, Optional<List<StageOffer>>> search =
                 usable -> RepairRouter.route(blocks, surviving, usable, keepHead, terms, linkCosts);
         return repair.needs().route(credited, terms.positions(), search);
-    }
-
-    /**
-     * Returns the multi-stage workers. For a worker that has not reported to this coordinator yet,
-     * the current route shows whether it is one.
-     */
-    private SortedSet<String> multiStageWorkers(Repair repair, List<RouteStage> surviving) {
-        Ticket current = repair.query().current();
-        SortedSet<String> multiStage = repair.needs().multiStageWorkers();
-        long workers = current.stages().stream().map(RouteStage::workerId).distinct().count();
-        if (workers < current.stages().size()) {
-            surviving.forEach(stage -> multiStage.add(stage.workerId()));
-        }
-        return multiStage;
     }
 
     private RouteOutlook recoveryOutlook(PoolState state, String modelId) {

@@ -116,7 +116,7 @@ public final class PoolRouteSelector implements RouteSelector {
         ModelRecord model = allowed.model();
         int limit = allowed.state().contextLength(model);
         RouteRequirements needs =
-                new RouteRequirements(allowed, holders, request.needs().keySet(), request.kv());
+                new RouteRequirements(allowed, holders, request.needs(), request.kv());
         List<StageOffer> candidates = candidates(needs, request, Phase.SERVING);
         List<StageOffer> offers = needs.capable(candidates);
         int positions =
@@ -131,14 +131,13 @@ public final class PoolRouteSelector implements RouteSelector {
                                 affinityBonusMicros(request, offers),
                                 id.low())
                         .withPrompt(request.kv().expectedTokens(), model.manifest().width())
-                        .withMultiStage(needs.multiStageWorkers())
                         .withOneWorker(model.minStages() <= 1);
         List<StageOffer> draining = needs.capable(candidates(needs, request, Phase.DRAINING));
         Optional<Router.Route> route =
                 search(needs, offers, draining, request.session() != null, terms);
         if (route.isEmpty()) {
             return new RouteResult.NoRoute(
-                    needs.unsupported(candidates, request.needs())
+                    needs.unsupported(candidates)
                             .orElseGet(() -> explainNoRoute(needs, offers, positions)));
         }
         return new RouteResult.Found(

@@ -38,9 +38,7 @@ public record Readiness(boolean ready, int holders, List<Span> missing, MarkedTe
             String shortfall) {
         List<StageOffer> offers = StageOffers.of(state, model, presence, Phase.SERVING);
         int blocks = model.manifest().blockCount();
-        RouteCriteria anyCapacity =
-                RouteCriteria.capacityOnly(0)
-                        .withMultiStage(StageOffers.multiStageWorkers(state, presence));
+        RouteCriteria anyCapacity = RouteCriteria.capacityOnly(0);
         if (Router.route(blocks, offers, anyCapacity, LinkCosts.NONE).isPresent()) {
             return new Readiness(true, minReplicas(blocks, offers), List.of(), MarkedText.EMPTY);
         }

@@ -1,8 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
 import java.util.List;
-import java.util.SortedSet;
-import java.util.TreeSet;
 
 /**
  * The constraints and preferences of a route search.
@@ -12,8 +10,6 @@ import java.util.TreeSet;
  * @param affinityBonusMicros the bonus for keeping one of them, in microseconds per token; a route
  *     without it must be faster by more than this
  * @param seed breaks ties between replicas of nearly equal cost
- * @param multiStageWorkers workers that can serve several stages of a route made up only of such
- *     workers
  * @param promptTokens the length of the prompt, with its cached part; 0 if unknown
  * @param width the values in a row of the model
  * @param allowsOneWorker whether a new session may stay on one worker that holds every layer in
@@ -24,24 +20,21 @@ public record RouteCriteria(
         List<PreferredStage> prefer,
         long affinityBonusMicros,
         long seed,
-        SortedSet<String> multiStageWorkers,
         int promptTokens,
         int width,
         boolean allowsOneWorker) {
     public RouteCriteria {
         prefer = List.copyOf(prefer);
-        multiStageWorkers = new TreeSet<>(multiStageWorkers);
     }
 
     /** Returns criteria that require only this many free positions. */
     static RouteCriteria capacityOnly(int positions) {
-        return new RouteCriteria(positions, List.of(), 0, 0, new TreeSet<>(), 0, 0, false);
+        return new RouteCriteria(positions, List.of(), 0, 0, 0, 0, false);
     }
 
     static RouteCriteria of(
             int positions, List<PreferredStage> prefer, long bonusMicros, long seed) {
-        return new RouteCriteria(
-                positions, prefer, bonusMicros, seed, new TreeSet<>(), 0, 0, false);
+        return new RouteCriteria(positions, prefer, bonusMicros, seed, 0, 0, false);
     }
 
     boolean isPreferred(StageOffer offer) {
@@ -58,40 +51,13 @@ public record RouteCriteria(
         return !isPreferred(head) && prefer.stream().anyMatch(PreferredStage::isHead);
     }
 
-    /** Returns a copy in which these workers can serve several stages. */
-    RouteCriteria withMultiStage(SortedSet<String> workerIds) {
-        return new RouteCriteria(
-                positions,
-                prefer,
-                affinityBonusMicros,
-                seed,
-                workerIds,
-                promptTokens,
-                width,
-                allowsOneWorker);
-    }
-
     RouteCriteria withPrompt(int tokens, int rowWidth) {
         return new RouteCriteria(
-                positions,
-                prefer,
-                affinityBonusMicros,
-                seed,
-                multiStageWorkers,
-                tokens,
-                rowWidth,
-                allowsOneWorker);
+                positions, prefer, affinityBonusMicros, seed, tokens, rowWidth, allowsOneWorker);
     }
 
     RouteCriteria withOneWorker(boolean allowed) {
         return new RouteCriteria(
-                positions,
-                prefer,
-                affinityBonusMicros,
-                seed,
-                multiStageWorkers,
-                promptTokens,
-                width,
-                allowed);
+                positions, prefer, affinityBonusMicros, seed, promptTokens, width, allowed);
     }
 }

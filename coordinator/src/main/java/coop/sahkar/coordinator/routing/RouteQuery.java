@@ -3,10 +3,9 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.SessionId;
+import java.util.EnumSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,8 +22,7 @@ import org.jspecify.annotations.Nullable;
  *     session
  * @param cacheScope identifies the session's owner in tickets; empty for none. Workers share cached
  *     prefixes among sessions with the same value
- * @param needs the capabilities that every worker must have, each with the request's parameters
- *     that need it
+ * @param needs the capabilities that every worker must have
  * @param servedBy whose workers may be used; see {@code WorkerStandings.allows}
  * @param kv how the session competes for KV cache
  */
@@ -36,7 +34,7 @@ public record RouteQuery(
         @Nullable SessionId session,
         int epoch,
         String cacheScope,
-        Map<Capability, List<String>> needs,
+        Set<Capability> needs,
         List<String> servedBy,
         KvTerms kv) {
 
@@ -55,7 +53,7 @@ public record RouteQuery(
     public RouteQuery {
         avoid = Set.copyOf(avoid);
         prefer = List.copyOf(prefer);
-        needs = Map.copyOf(needs);
+        needs = Set.copyOf(needs);
         servedBy = List.copyOf(servedBy);
     }
 
@@ -69,7 +67,7 @@ public record RouteQuery(
                 null,
                 0,
                 "",
-                Map.of(),
+                Set.of(),
                 List.of(),
                 KvTerms.FIXED);
     }
@@ -115,25 +113,21 @@ public record RouteQuery(
     }
 
     public boolean images() {
-        return needs.containsKey(Capability.IMAGE_ROWS);
+        return needs.contains(Capability.IMAGE_ROWS);
     }
 
     public RouteQuery withImages(boolean images) {
-        Map<Capability, List<String>> changed = new TreeMap<>(needs);
-        changed.compute(Capability.IMAGE_ROWS, (_, _) -> images ? List.of("messages") : null);
+        Set<Capability> changed = EnumSet.of(Capability.IMAGE_ROWS);
+        changed.addAll(needs);
+        changed.removeIf(capability -> capability == Capability.IMAGE_ROWS && !images);
         return with(prefer, session, epoch, changed, kv);
-    }
-
-    /** Returns a copy with other capabilities, each with the parameters that need it. */
-    public RouteQuery withNeeds(Map<Capability, List<String>> newNeeds) {
-        return with(prefer, session, epoch, newNeeds, kv);
     }
 
     private RouteQuery with(
             List<PreferredStage> stages,
             @Nullable SessionId id,
             int last,
-            Map<Capability, List<String>> newNeeds,
+            Set<Capability> newNeeds,
             KvTerms terms) {
         return new RouteQuery(
                 model, positions, avoid, stages, id, last, cacheScope, newNeeds, servedBy, terms);

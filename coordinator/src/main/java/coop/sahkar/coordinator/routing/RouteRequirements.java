@@ -12,11 +12,9 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
-import java.util.SortedSet;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -62,14 +60,9 @@ record RouteRequirements(
         return allowed.contains(workerId) && problem(workerId, span).isEmpty();
     }
 
-    SortedSet<String> multiStageWorkers() {
-        return StageOffers.multiStageWorkers(state(), holders);
-    }
-
     /** True if the offers form a route that has this many positions free. */
     boolean hasRoute(List<StageOffer> offers, int positions) {
-        RouteCriteria terms =
-                RouteCriteria.capacityOnly(positions).withMultiStage(multiStageWorkers());
+        RouteCriteria terms = RouteCriteria.capacityOnly(positions);
         int blocks = model().manifest().blockCount();
         return Router.route(blocks, offers, terms, LinkCosts.NONE).isPresent();
     }
@@ -83,9 +76,7 @@ record RouteRequirements(
     }
 
     /**
-     * Finds a route. With growing reservations on all its workers, it needs room only for the
-     * session's present length. If there are older workers, a route that can reserve the maximum
-     * length goes first, so that they still get their share of requests.
+     * Finds a route. A growing session needs room only for its present length.
      *
      * @param search finds a route whose new stages have {@code maxPositions} free
      */
@@ -97,30 +88,11 @@ record RouteRequirements(
             return search.apply(offers);
         }
         int unreserved = maxPositions - kv.reservation(kv.expectedTokens(), maxPositions);
-        List<StageOffer> growing =
-                offers.stream().filter(this::grows).map(o -> o.plusReserved(unreserved)).toList();
-        Optional<R> fullyReserved =
-                growing.size() == offers.size() ? Optional.empty() : search.apply(offers);
-        return fullyReserved.or(() -> search.apply(growing));
+        return search.apply(offers.stream().map(o -> o.plusReserved(unreserved)).toList());
     }
 
-    /** Returns the terms to sign into the ticket for a route. */
-    KvTerms kvTermsFor(List<StageOffer> route) {
-        return route.stream().allMatch(this::grows) ? kv : kv.withExpectedTokens(0);
-    }
-
-    private boolean grows(StageOffer offer) {
-        WorkerPresence worker = holders.get(offer.workerId());
-        return worker == null || worker.traits().has(Capability.GROWING_RESERVATIONS);
-    }
-
-    /**
-     * Explains which required capability leaves the candidates without a route; empty if none does.
-     *
-     * @param parameters the request's parameters that need each capability
-     */
-    Optional<Problem> unsupported(
-            List<StageOffer> candidates, Map<Capability, List<String>> parameters) {
+    /** Explains which required capability leaves the candidates without a route, if one does. */
+    Optional<Problem> unsupported(List<StageOffer> candidates) {
         if (required.isEmpty() || !hasRoute(candidates, 0)) {
             return Optional.empty();
         }
@@ -132,27 +104,21 @@ record RouteRequirements(
                             .filter(o -> problem(needed, o.workerId(), o.span()).isEmpty())
                             .toList();
             if (!hasRoute(left, 0)) {
-                return Optional.of(
-                        refusal(needed, parameters.getOrDefault(needed, List.of()), advice));
+                return Optional.of(refusal(needed, advice));
             }
         }
         return Optional.empty();
     }
 
-    private Problem refusal(Capability lacking, List<String> parameters, MarkedText advice) {
-        if (lacking == Capability.IMAGE_ROWS || parameters.isEmpty()) {
-            String lack =
-                    lacking == Capability.IMAGE_ROWS
-                            ? "serve only text"
-                            : "do not support " + lacking.description();
-            MarkedText message =
-                    MarkedText.format(
-                            "The workers of %s %s now.%s", model().manifest().name(), lack, advice);
-            return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
-        }
-        String text = "No route supports this use of %s.%s Until then, leave that out.";
-        MarkedText message = MarkedText.format(text, String.join(", ", parameters), advice);
-        return new Problem(Problem.Kind.INVALID_REQUEST, message, parameters.getFirst(), 0);
+    private Problem refusal(Capability lacking, MarkedText advice) {
+        String lack =
+                lacking == Capability.IMAGE_ROWS
+                        ? "serve only text"
+                        : "do not support " + lacking.description();
+        MarkedText message =
+                MarkedText.format(
+                        "The workers of %s %s now.%s", model().manifest().name(), lack, advice);
+        return new Problem(Problem.Kind.MODEL_INCOMPLETE, message, "", RETRY_MILLIS);
     }
 
     /** Names some of the candidates that are not capable, each with its remedy. */

@@ -13,8 +13,8 @@ import java.util.stream.Stream;
  * Finds the chain of shards that covers a model exactly once with the shortest round trip per
  * token: the stage costs, the links between stages, and the link from the tail back to the head.
  * Among the best chains of all heads, the time for the prompt counts too. A worker serves several
- * stages only if all workers of the route support that, and there is no other chain, this one has
- * the session cached, or it needs no network. Pure.
+ * stages only if there is no other chain, this one has the session cached, or it needs no network.
+ * Pure.
  *
  * <p>This is a shortest path over (worker, layer). Only the cheapest few replicas of each span are
  * considered, so that the work does not grow quadratically with the number of replicas.
@@ -45,18 +45,15 @@ public final class Router {
      */
     public static Optional<Route> route(
             int blockCount, List<StageOffer> offers, RouteCriteria terms, LinkCosts linkCosts) {
-        List<StageOffer> multiStage =
-                offers.stream()
-                        .filter(offer -> terms.multiStageWorkers().contains(offer.workerId()))
-                        .toList();
+
         Optional<Route> singleStage = best(blockCount, offers, terms, linkCosts, false);
         if (singleStage.isEmpty()) {
-            return best(blockCount, multiStage, terms, linkCosts, true);
+            return best(blockCount, offers, terms, linkCosts, true);
         }
         List<List<StageOffer>> alternatives =
                 terms.cachedTokens() > 0
-                        ? List.of(multiStage.stream().filter(terms::isPreferred).toList())
-                        : singleWorkers(singleStage.get(), multiStage, terms);
+                        ? List.of(offers.stream().filter(terms::isPreferred).toList())
+                        : singleWorkers(singleStage.get(), offers, terms);
         LinkCosts hops = terms.cachedTokens() > 0 ? linkCosts : LinkCosts.NONE;
         return Stream.concat(
                         singleStage.stream(),

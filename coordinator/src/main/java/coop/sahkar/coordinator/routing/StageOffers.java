@@ -8,7 +8,6 @@ import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -17,8 +16,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
-import java.util.SortedSet;
-import java.util.TreeSet;
 
 /** Lists the shards of one model that live workers can offer as route stages. Pure. */
 final class StageOffers {
@@ -58,23 +55,6 @@ final class StageOffers {
             }
         }
         return offers;
-    }
-
-    /**
-     * Returns the ids of workers that can serve several stages of a route; none until all
-     * coordinators can read such tickets.
-     */
-    static SortedSet<String> multiStageWorkers(
-            PoolState state, SortedMap<String, WorkerPresence> presence) {
-        SortedSet<String> multiStage = new TreeSet<>();
-        if (state.cluster().level() >= FeatureLevel.MULTI_STAGE) {
-            for (WorkerPresence worker : presence.values()) {
-                if (worker.multiStage()) {
-                    multiStage.add(worker.workerId());
-                }
-            }
-        }
-        return multiStage;
     }
 
     /** Returns the offers of workers that are not leaving, which are preferred for sessions. */

@@ -55,6 +55,6 @@ record TicketIssuer(Liveness liveness, TicketSealer sealer, LongSupplier unixMil
                 needs.required(),
                 liveness.leases().tailKey(stages),
                 needs.allowed().servedBy(),
-                needs.kvTermsFor(route));
+                needs.kv());
     }
 }

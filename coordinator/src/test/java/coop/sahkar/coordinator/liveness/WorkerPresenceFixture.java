@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.liveness;
 
-import coop.sahkar.proto.Capability;
 import java.util.List;
 import java.util.Map;
 
@@ -39,7 +38,6 @@ public final class WorkerPresenceFixture {
             Map<ShardKey, UnreportedLoad> unreported,
             WorkerPresence.Reach reach,
             String endpoint,
-            boolean multiStage,
             List<HeldShard> onDisk,
             long diskBytes) {
         return new WorkerPresence(
@@ -54,6 +52,6 @@ public final class WorkerPresenceFixture {
                 onDisk,
                 diskBytes,
                 GpuMemory.NONE,
-                multiStage ? WorkerTraits.of(Capability.SEVERAL_STAGES) : WorkerTraits.NONE);
+                WorkerTraits.NONE);
     }
 }

@@ -2,7 +2,10 @@ package coop.sahkar.coordinator.placement;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.common.collect.LinkedHashMultimap;
+import com.google.common.collect.SetMultimap;
 import coop.sahkar.coordinator.liveness.GpuMemory;
+import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
@@ -62,7 +65,7 @@ class DonorPlacementTest {
     private ModelFootprint footprint = FOOTPRINT;
 
     private static WorkerTraits traits(Capability... further) {
-        Set<Capability> all = EnumSet.of(Capability.SEVERAL_STAGES, Capability.FLASH_ATTENTION);
+        Set<Capability> all = EnumSet.of(Capability.FLASH_ATTENTION);
         all.addAll(List.of(further));
         return new WorkerTraits(all, Set.of(), false, 0);
     }
@@ -92,16 +95,23 @@ class DonorPlacementTest {
                         false,
                         "llama");
         Placement current = first;
+        SetMultimap<String, HeldShard> prefetched = LinkedHashMultimap.create();
         for (int step = 0; step < 8; step++) {
             Placement served = current;
             List<PlanWorker> serving =
-                    Stream.of(workers).map(w -> w.serving(served.of(w.id()))).toList();
+                    Stream.of(workers)
+                            .map(w ->
+                                    w.serving(served.of(w.id()))
+                                            .withOnDisk(List.copyOf(prefetched.get(w.id()))))
+                            .toList();
             Plan plan =
                     Plan.next(
                             new PlanInput(
                                     serving, List.of(model), current, SESSION_POSITIONS, 256));
             assertThat(plan.shortfalls()).isEmpty();
-            if (plan.assignments().equals(current.assignments())) {
+            int stored = prefetched.size();
+            plan.step().prefetches().forEach(prefetched::putAll);
+            if (prefetched.size() == stored && plan.assignments().equals(current.assignments())) {
                 return current;
             }
             current =
@@ -238,11 +248,11 @@ class DonorPlacementTest {
         Map<String, Long> large = Map.of(table, (4L << 30) + 1);
         Map<String, Long> small = Map.of(table, 4L << 30);
         Map<String, Long> gemma = Map.of(table, 5000 * MB, "per_layer_model_proj.weight", MB);
-        WorkerTraits lazy = traits(Capability.LAZY_TABLES);
+        WorkerTraits lazy = traits();
 
         assertThat(planTable(large, 6000 * MB, lazy).shortfalls()).isEmpty();
         assertThat(planTable(large, 3000 * MB, lazy).shortfalls()).as("small disk").isNotEmpty();
-        assertThat(planTable(large, 6000 * MB, traits()).shortfalls()).as("released").isNotEmpty();
+
         assertThat(planTable(small, 6000 * MB, lazy).shortfalls()).isNotEmpty();
         assertThat(planTable(gemma, 6000 * MB, lazy).shortfalls()).isNotEmpty();
     }
@@ -418,13 +428,12 @@ class DonorPlacementTest {
     }
 
     @Test
-    void anOlderWorkerIsPlannedByItsOwnFormulaAndDisplacesNoShard() {
+    void aWorkerWithoutFlashAttentionIsPlannedByItsOwnFormulaAndDisplacesNoShard() {
         PlanWorker current = worker("a", needed(KvMode.F16), CURRENT);
         Placement before = settle(Placement.EMPTY, current);
         long olderBytes = needed(KvMode.LEGACY) - 1;
 
-        Placement after =
-                settle(before, current, worker("old", olderBytes, PlannerTest.MULTI_STAGE));
+        Placement after = settle(before, current, worker("old", olderBytes, WorkerTraits.NONE));
 
         assertThat(after.of("a")).isEqualTo(before.of("a"));
         assertThat(after.of("old"))

@@ -10,8 +10,7 @@ import java.util.function.Consumer;
 
 /**
  * Enumerates every placement of a small pool. In an enumerated placement a worker holds at most one
- * shard per model. A placement passed in may give a worker several, of which a chain uses at most
- * one.
+ * shard per model. A placement passed in may give a worker several.
  */
 final class ExhaustivePlacements {
     /** A chain encodes a shard as {@code workerIndex * SHARDS + shardIndex}. */
@@ -111,9 +110,8 @@ final class ExhaustivePlacements {
             return;
         }
         for (int w = 0; w < placement.size(); w++) {
-            int worker = w;
-            boolean used = Arrays.stream(partial).anyMatch(shard -> shard / SHARDS == worker);
-            for (int i = 0; i < placement.get(w).size() && !used; i++) {
+
+            for (int i = 0; i < placement.get(w).size(); i++) {
                 AssignedShard shard = placement.get(w).get(i);
                 if (shard.modelId().equals(model.id()) && shard.span().first() == block) {
                     int[] longer = Arrays.copyOf(partial, partial.length + 1);

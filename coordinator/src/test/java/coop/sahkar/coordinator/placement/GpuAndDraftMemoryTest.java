@@ -90,7 +90,8 @@ class GpuAndDraftMemoryTest {
     @Test
     void theHeadIsPlacedWhereTheDraftModelFits() {
         long half = COSTS.memoryBytes(new Span(0, 3), KV) + COSTS.memoryBytes(new Span(3, 6), KV);
-        PlanWorker small = PlannerTest.worker("a", half, SPEED);
+        // With room for both halves, it would hold a spare, to which the draft model yields.
+        PlanWorker small = PlannerTest.worker("a", half - 1, SPEED);
         PlanWorker large = PlannerTest.worker("b", 2 * half, SPEED);
         assertThat(head(plan(IN_TWO, small, large))).isEqualTo("a");
         assertThat(head(plan(IN_TWO.withDraft(half), small, large))).isEqualTo("b");
@@ -109,11 +110,7 @@ class GpuAndDraftMemoryTest {
     }
 
     private static String head(Plan plan) {
-        return plan.assignments().entrySet().stream()
-                .filter(worker -> worker.getValue().getFirst().span().isHead())
-                .findFirst()
-                .orElseThrow()
-                .getKey();
+        return plan.target().primary(IN_TWO.id()).getFirst().workerId();
     }
 
     private static AssignedShard shard(int first, int end) {

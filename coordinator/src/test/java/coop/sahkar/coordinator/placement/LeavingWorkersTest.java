@@ -110,33 +110,10 @@ class LeavingWorkersTest {
         parts.put("b", List.of(shard(2), shard(4)));
         parts.put("c", List.of(shard(4)));
         List<PlanWorker> workers =
-                List.of(
-                        serving("a", 0).withTraits(PlannerTest.MULTI_STAGE),
-                        worker("b", 2 * memoryForTwoLayers(), shard(2), shard(4))
-                                .withTraits(PlannerTest.MULTI_STAGE));
-        PlanWorker leaver = serving("c", 4).withTraits(PlannerTest.MULTI_STAGE);
+                List.of(serving("a", 0), worker("b", 2 * memoryForTwoLayers(), shard(2), shard(4)));
+        PlanWorker leaver = serving("c", 4);
         Placement end = servedThroughout(new Placement(1, 0, parts), workers, leaver);
         assertThat(end.assignments()).containsOnlyKeys("a", "b");
-    }
-
-    /** A worker of an older release cannot join a route in which another worker runs two stages. */
-    @Test
-    void waitsIfOnlyAnOlderReleaseServesItsShard() {
-        TreeMap<String, List<AssignedShard>> parts = new TreeMap<>();
-        parts.put("a", List.of(shard(0)));
-        parts.put("b", List.of(shard(2), shard(4)));
-        parts.put("d", List.of(shard(0)));
-        List<PlanWorker> others =
-                List.of(
-                        worker("b", 4 * memoryForTwoLayers(), shard(2), shard(4))
-                                .withTraits(PlannerTest.MULTI_STAGE),
-                        worker("d", 4 * memoryForTwoLayers(), shard(0)));
-        Plan plan =
-                plan(
-                        new Placement(1, 0, parts),
-                        others,
-                        serving("a", 0).withTraits(PlannerTest.MULTI_STAGE));
-        assertThat(spans(plan)).contains("a [0, 2)", "b [2, 4)", "b [4, 6)");
     }
 
     /**

@@ -10,10 +10,8 @@ import static coop.sahkar.coordinator.placement.PlannerTest.worker;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
-import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.testing.SeededTest;
 import coop.sahkar.testing.StricterInCampaign;
@@ -138,8 +136,7 @@ class PlannerConvergenceTest {
     @ParameterizedTest
     @ValueSource(ints = {DIRECT_MOVE_SEED, KEPT_HEAD_PARTS_SEED, KEPT_MIDDLE_PARTS_SEED})
     void aServedModelMovesStraightToItsFinalChain(int seed) {
-        Pool pool =
-                randomPool(seed, WorkerTraits.of(Capability.SEVERAL_STAGES, Capability.PREFETCH));
+        Pool pool = randomPool(seed);
         List<PlanModel> models = pool.models();
         Placement placement = converge("all", true, Placement.EMPTY, models, pool.workers());
         List<PlanWorker> fewer = pool.workers().subList(1, pool.workers().size());
@@ -160,7 +157,7 @@ class PlannerConvergenceTest {
 
     private record Pool(List<PlanModel> models, List<PlanWorker> workers) {}
 
-    private static Pool randomPool(int seed, WorkerTraits traits) {
+    private static Pool randomPool(int seed) {
         Random random = new Random(seed);
         List<PlanModel> models = new ArrayList<>();
         for (int m = 0; m <= random.nextInt(2); m++) {
@@ -169,14 +166,13 @@ class PlannerConvergenceTest {
         List<PlanWorker> workers = new ArrayList<>();
         for (int w = 0; w < 2 + random.nextInt(4); w++) {
             long memory = SHARD + random.nextInt(5) * SHARD / 2;
-            workers.add(
-                    worker("w" + w, memory, 1 + random.nextInt(100_000_000)).withTraits(traits));
+            workers.add(worker("w" + w, memory, 1 + random.nextInt(100_000_000)));
         }
         return new Pool(models, workers);
     }
 
     private static void assertConverges(int seed) {
-        Pool pool = randomPool(seed, PlannerTest.MULTI_STAGE);
+        Pool pool = randomPool(seed);
         List<PlanModel> models = pool.models();
         List<PlanWorker> workers = pool.workers();
         boolean strict = seed <= FIXED_SEEDS;

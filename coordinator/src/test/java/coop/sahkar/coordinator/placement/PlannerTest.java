@@ -8,7 +8,6 @@ import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -21,7 +20,6 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class PlannerTest {
-    static final WorkerTraits MULTI_STAGE = WorkerTraits.of(Capability.SEVERAL_STAGES);
     private static final long MB = 1_000_000;
     private static final int KV = 1024;
 
@@ -274,12 +272,14 @@ class PlannerTest {
         assertThat(spans(between)).contains("a [0, 3)", "b [3, 6)").hasSize(5);
         assertThat(plan(adopted(between), models, three).assignments())
                 .isEqualTo(between.assignments());
-        Plan after =
-                plan(
-                        adopted(between),
-                        models,
-                        serving(adopted(between), equalWorkers("a", "b", "c")));
-        assertThat(spans(after)).containsExactly("a [0, 2)", "b [4, 6)", "c [2, 4)");
+        Placement withStandbys = adopted(planWhileAllServe(adopted(between), models));
+        assertThat(spans(planWhileAllServe(withStandbys, models)))
+                .containsExactly(
+                        "a [0, 2)", "a [4, 6)", "b [2, 4)", "b [4, 6)", "c [0, 2)", "c [2, 4)");
+    }
+
+    private static Plan planWhileAllServe(Placement current, List<PlanModel> models) {
+        return plan(current, models, serving(current, equalWorkers("a", "b", "c")));
     }
 
     @Test
@@ -308,7 +308,7 @@ class PlannerTest {
     void keepsOldShardsUntilTheReplacementHasReported() {
         List<PlanModel> models = List.of(model("six", 6, 3, 1));
         Placement two = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b")));
-        Placement between = adopted(plan(two, models, serving(two, equalWorkers("a", "b", "c"))));
+        Placement between = adopted(planWhileAllServe(two, models));
         List<PlanWorker> silent = new ArrayList<>();
         for (PlanWorker worker : serving(between, equalWorkers("a", "b", "c"))) {
             boolean reported = !worker.id().equals("c");
@@ -327,8 +327,10 @@ class PlannerTest {
                             WorkerTraits.NONE,
                             new TreeMap<>()));
         }
-        assertThat(spans(plan(between, models, silent))).contains("a [0, 3)", "b [3, 6)");
-        assertThat(spans(plan(between, models, serving(between, equalWorkers("a", "b", "c")))))
+        assertThat(spans(plan(between, models, silent)))
+                .containsExactly("a [0, 2)", "a [0, 3)", "b [3, 6)", "b [4, 6)", "c [2, 4)");
+        Placement withStandbys = adopted(planWhileAllServe(between, models));
+        assertThat(spans(planWhileAllServe(withStandbys, models)))
                 .doesNotContain("a [0, 3)", "b [3, 6)");
     }
 
@@ -339,7 +341,8 @@ class PlannerTest {
         Placement whole = adopted(plan(Placement.EMPTY, models, equalWorkers("a", "b", "c")));
         List<PlanWorker> left = serving(whole, equalWorkers("a", "c"));
         Plan without = plan(whole, models, left);
-        assertThat(spans(without)).containsExactly("a [0, 2)", "a [0, 4)", "b [2, 4)", "c [4, 6)");
+        assertThat(spans(without))
+                .containsExactly("a [0, 2)", "a [0, 4)", "b [2, 4)", "c [0, 4)", "c [4, 6)");
         Placement between = adopted(without);
         assertThat(plan(between, models, left).assignments()).isEqualTo(between.assignments());
         List<PlanModel> withoutSource = List.of(unsourced(models.getFirst()));
@@ -348,29 +351,6 @@ class PlannerTest {
         Plan back =
                 plan(adopted(failed), withoutSource, serving(whole, equalWorkers("a", "b", "c")));
         assertThat(spans(back)).contains("a [0, 2)", "b [2, 4)", "c [4, 6)");
-    }
-
-    @Test
-    void aChainThatUsesAWorkerTwiceDoesNotCount() {
-        List<PlanModel> models = List.of(model("six", 6, 2, 1));
-        SpanCosts costs = PlanFixtures.costs(SIX);
-        long memory =
-                2 * costs.memoryBytes(new Span(2, 4), KV)
-                        + costs.memoryBytes(new Span(0, 6), KV) / 10;
-        List<PlanWorker> two = List.of(worker("a", memory, MB), worker("b", memory, MB));
-        TreeMap<String, List<AssignedShard>> twice = new TreeMap<>();
-        twice.put("a", List.of(shard(0, 2), shard(2, 4)));
-        twice.put("b", List.of(shard(4, 6)));
-        Placement placement = new Placement(1, 0, twice);
-        for (int round = 0; round < 3; round++) {
-            placement = adopted(plan(placement, models, serving(placement, two)));
-        }
-        Plan settled = plan(placement, models, serving(placement, two));
-        assertThat(spans(settled)).containsExactly("a [0, 4)", "b [4, 6)");
-    }
-
-    private static AssignedShard shard(int first, int end) {
-        return new AssignedShard(SIX.id(), new Span(first, end), KV);
     }
 
     /** Returns workers that serve their previous shards and failed to load the new ones. */

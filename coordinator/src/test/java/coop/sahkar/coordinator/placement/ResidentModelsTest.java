@@ -64,7 +64,6 @@ class ResidentModelsTest {
                 workers.stream()
                         .map(id ->
                                 new PlanWorker(id, 900 * MB, 4000 * MB, LlamaRelease.B4916)
-                                        .withTraits(PlannerTest.MULTI_STAGE)
                                         .serving(current.of(id))
                                         .withOnDisk(List.copyOf(disks.getOrDefault(id, Set.of()))))
                         .toList();
@@ -90,7 +89,11 @@ class ResidentModelsTest {
     private Plan settle(List<String> models, String... order) {
         for (int step = 0; step < 12; step++) {
             Plan result = plan(models, order);
-            if (result.assignments().equals(current.assignments())) {
+            boolean downloaded = false;
+            for (var worker : result.step().prefetches().entrySet()) {
+                downloaded |= disk(worker.getKey()).addAll(worker.getValue());
+            }
+            if (!downloaded && result.assignments().equals(current.assignments())) {
                 return result;
             }
             current =
@@ -99,10 +102,13 @@ class ResidentModelsTest {
             current.assignments()
                     .forEach((id, shards) ->
                             shards.forEach(shard ->
-                                    disks.computeIfAbsent(id, _ -> new LinkedHashSet<>())
-                                            .add(new HeldShard(shard.modelId(), shard.span()))));
+                                    disk(id).add(new HeldShard(shard.modelId(), shard.span()))));
         }
         throw new AssertionError("the placement does not converge");
+    }
+
+    private Set<HeldShard> disk(String workerId) {
+        return disks.computeIfAbsent(workerId, _ -> new LinkedHashSet<>());
     }
 
     private Set<String> placed() {

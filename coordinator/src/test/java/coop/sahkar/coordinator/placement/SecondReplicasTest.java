@@ -97,10 +97,7 @@ class SecondReplicasTest {
     @Test
     void threeMultiStageWorkersEachHoldASecondSpan() {
         List<PlanWorker> three = workers(880, "a", "b", "c");
-        assertThat(settled(three).assignments().values())
-                .allSatisfy(shards -> assertThat(shards).hasSize(1));
-        Plan plan =
-                settled(three.stream().map(w -> w.withTraits(PlannerTest.MULTI_STAGE)).toList());
+        Plan plan = settled(three);
         assertThat(holders(plan)).hasSize(3).allSatisfy((_, ids) -> assertThat(ids).hasSize(2));
         assertThat(plan.assignments().values()).allSatisfy(shards -> assertThat(shards).hasSize(2));
     }

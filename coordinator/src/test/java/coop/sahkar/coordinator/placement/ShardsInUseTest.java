@@ -154,7 +154,10 @@ class ShardsInUseTest {
         Map<String, Target.Resident> residents = new TreeMap<>();
         List<PlanWorker> workers = new ArrayList<>();
         for (PlanWorker worker : input.workers()) {
-            workers.add(worker.withOnDisk(List.of(new HeldShard(AGENTS.id(), ALL))));
+            List<HeldShard> stored = new ArrayList<>(List.of(new HeldShard(AGENTS.id(), ALL)));
+            planned.getOrDefault(worker.id(), List.of())
+                    .forEach(shard -> stored.add(new HeldShard(shard.modelId(), shard.span())));
+            workers.add(worker.withOnDisk(stored));
             for (AssignedShard shard : planned.getOrDefault(worker.id(), List.of())) {
                 residents
                         .computeIfAbsent(

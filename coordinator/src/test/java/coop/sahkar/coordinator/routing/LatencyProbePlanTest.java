@@ -123,7 +123,6 @@ class LatencyProbePlanTest {
                                 Map.of(),
                                 WorkerPresence.Reach.RELAYED,
                                 "relay://c:1/" + id,
-                                false,
                                 List.of(),
                                 0));
     }

@@ -48,7 +48,6 @@ class NotReadyReasonsTest {
                 Map.of(),
                 Reach.DIRECT,
                 "",
-                false,
                 List.of(),
                 0);
     }

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.routing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
@@ -43,7 +44,7 @@ class PoolRouteRepairerTest {
     private final TreeMap<String, WorkerRecord> workers = new TreeMap<>();
     private final LeaseTable leases = new LeaseTable(0);
     private final long tailAttachment;
-    private boolean extendedSampling;
+    private Set<Capability> required = Set.of();
     private boolean images;
     private KvTerms kv = KvTerms.FIXED;
     private Placement placement = new Placement(1, 0, new TreeMap<>());
@@ -64,13 +65,6 @@ class PoolRouteRepairerTest {
 
     private long addWorker(String id, Span span, int kvCells) {
         return addWorker(id, span, kvCells, 0);
-    }
-
-    private void addCurrentWorker(String id, Span span, int kvCells, int reserved) {
-        leases.setTraits(
-                id,
-                addWorker(id, span, kvCells, reserved),
-                WorkerTraits.of(Capability.GROWING_RESERVATIONS));
     }
 
     private long addWorker(String id, Span span, int kvCells, int reserved) {
@@ -124,31 +118,28 @@ class PoolRouteRepairerTest {
                                 100,
                                 NOW + 60_000,
                                 1,
-                                extendedSampling)
-                        .withKv(kv)
+                                required,
+                                ByteString.EMPTY,
+                                List.of(),
+                                kv)
                         .withImages(images);
         return repairs.repair(new RepairQuery(current, lost, 17, head));
     }
 
     @Test
-    void aGrowingSessionNeedsRoomForItsMaximumOnlyWithAnOlderWorker() {
+    void aGrowingSessionNeedsRoomOnlyForItsPresentLength() {
         kv = new KvTerms(10, 1, 0); // reserves 42 of its 100 positions
-        addCurrentWorker("a", new Span(0, 3), 512, 0);
-        addWorker("old-and-busy", new Span(3, 6), 512, 470);
-        addCurrentWorker("too-small", new Span(3, 6), 99, 0);
-        addCurrentWorker("too-busy", new Span(3, 6), 512, 471);
+        addWorker("a", new Span(0, 3), 512, 0);
+
+        addWorker("too-small", new Span(3, 6), 99, 0);
+        addWorker("too-busy", new Span(3, 6), 512, 471);
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOf(RouteResult.NoRoute.class);
 
-        addCurrentWorker("busy", new Span(3, 6), 512, 470);
+        addWorker("busy", new Span(3, 6), 512, 470);
         assertThat(repairedTicket())
                 .extracting(t -> t.tail().workerId(), Ticket::kv)
                 .containsExactly("busy", kv);
-
-        addWorker("old", new Span(3, 6), 512, 412);
-        assertThat(repairedTicket())
-                .extracting(t -> t.tail().workerId(), t -> t.kv().grows())
-                .containsExactly("old", false);
     }
 
     private Ticket repairedTicket() {
@@ -167,22 +158,22 @@ class PoolRouteRepairerTest {
     }
 
     @Test
-    void aSessionWithExtendedSamplingAvoidsOutdatedWorkers() {
-        WorkerTraits capable = WorkerTraits.of(Capability.EXTENDED_SAMPLING);
+    void aRepairKeepsTheRequiredCapabilities() {
+        WorkerTraits capable = WorkerTraits.of(Capability.ENCODERS);
         leases.setTraits("a", addWorker("a", new Span(0, 3)), capable);
         leases.setTraits("b", tailAttachment, capable);
         addWorker("old", new Span(3, 6));
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOf(RouteResult.Found.class);
 
-        extendedSampling = true;
+        required = Set.of(Capability.ENCODERS);
         assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
                         none ->
                                 assertThat(none.problem().message())
                                         .endsWith(
-                                                "Worker old: it is too old for extended samplers; upgrade it."));
+                                                "Worker old: it is too old for encoder models; upgrade it, and let it use the bundled llama.cpp."));
 
         leases.setTraits("new", addWorker("new", new Span(3, 6)), capable);
         addWorker("b", new Span(3, 6)); // restarted with an older release
@@ -192,7 +183,7 @@ class PoolRouteRepairerTest {
                         found -> {
                             Ticket next = found.route().ticket().ticket();
                             assertThat(next.tail().workerId()).isEqualTo("new");
-                            assertThat(next.extendedSampling()).isTrue();
+                            assertThat(next.required()).isEqualTo(required);
                         });
     }
 

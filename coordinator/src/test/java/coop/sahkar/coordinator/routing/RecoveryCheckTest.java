@@ -38,17 +38,7 @@ class RecoveryCheckTest {
                 ShardStatusFixture.of(
                         MODEL, span, phase, 0, 0, "", 0, 0, 0, 0, 0, 0, TokenTimings.UNKNOWN);
         return WorkerPresenceFixture.of(
-                id,
-                state,
-                lastReportMillis,
-                List.of(shard),
-                1,
-                Map.of(),
-                reach,
-                "",
-                false,
-                List.of(),
-                0);
+                id, state, lastReportMillis, List.of(shard), 1, Map.of(), reach, "", List.of(), 0);
     }
 
     private void setFirstWorker(

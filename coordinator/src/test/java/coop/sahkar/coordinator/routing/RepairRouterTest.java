@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Span;
 import java.util.List;
-import java.util.SortedSet;
-import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
 
 class RepairRouterTest {
@@ -57,27 +55,14 @@ class RepairRouterTest {
     }
 
     @Test
-    void aSurvivorTakesTheLostSpanIfAllWorkersSupportMultiStage() {
+    void aSurvivorTakesTheLostSpan() {
         StageOffer[] all = {offer("a", 0, 2), offer("a", 2, 4), offer("c", 4, 6)};
-        assertThat(repair(List.of(A, C), all)).isEqualTo("none");
-        assertThat(
-                        repair(
-                                RouteCriteria.capacityOnly(10).withMultiStage(multiStage("a")),
-                                true,
-                                List.of(A, C),
-                                all))
-                .isEqualTo("none");
-        RouteCriteria both =
-                RouteCriteria.capacityOnly(10).withMultiStage(multiStage("a", "b", "c"));
-        assertThat(repair(both, true, List.of(A, C), all)).isEqualTo("a a c");
+
+        assertThat(repair(List.of(A, C), all)).isEqualTo("a a c");
         StageOffer far = offer("b", 2, 4, 900_000, 64);
-        assertThat(repair(both, true, List.of(A, C), all[0], all[1], all[2], far))
+        assertThat(repair(List.of(A, C), all[0], all[1], all[2], far))
                 .as("a worker outside the route is preferred, however slow")
                 .isEqualTo("a b c");
-    }
-
-    private static SortedSet<String> multiStage(String... workers) {
-        return new TreeSet<>(List.of(workers));
     }
 
     @Test
@@ -91,11 +76,6 @@ class RepairRouterTest {
         assertThat(repair(List.of(A, C), offer("full", 2, 4, 1, 9), offer("b2", 2, 4)))
                 .isEqualTo("a b2 c");
         assertThat(repair(List.of(A, C), offer("full", 2, 4, 1, 9))).isEqualTo("none");
-    }
-
-    @Test
-    void aSurvivorDoesNotReplaceAnotherStage() {
-        assertThat(repair(List.of(A, C), offer("c", 2, 4))).isEqualTo("none");
     }
 
     @Test

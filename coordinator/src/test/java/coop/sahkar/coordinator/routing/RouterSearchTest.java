@@ -28,7 +28,7 @@ class RouterSearchTest {
         int found = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             Pool pool = pool(new Random(seed), true);
-            OptionalLong best = best(pool, List.of());
+            OptionalLong best = best(pool, List.of(), true);
             Optional<Router.Route> route = pool.route();
             assertThat(route.isPresent()).as("seed %d", seed).isEqualTo(best.isPresent());
             if (route.isPresent()) {
@@ -46,10 +46,12 @@ class RouterSearchTest {
         int found = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             Pool pool = pool(new Random(seed), false);
-            OptionalLong best = best(pool, List.of());
+            OptionalLong best = best(pool, List.of(), true);
             Optional<Router.Route> route = pool.route();
-            assertThat(route.isPresent()).as("seed %d", seed).isEqualTo(best.isPresent());
-            if (route.isPresent()) {
+            assertThat(route.isPresent())
+                    .as("seed %d", seed)
+                    .isEqualTo(best(pool, List.of(), false).isPresent());
+            if (best.isPresent()) {
                 found++;
                 List<StageOffer> stages = route.get().stages();
                 assertThat(stages).extracting(StageOffer::workerId).doesNotHaveDuplicates();
@@ -98,7 +100,7 @@ class RouterSearchTest {
                 offers, RouteCriteria.of(300, prefer, 15_000, random.nextLong()), linkCosts);
     }
 
-    private static OptionalLong best(Pool pool, List<StageOffer> chain) {
+    private static OptionalLong best(Pool pool, List<StageOffer> chain, boolean distinct) {
         int at = chain.isEmpty() ? 0 : chain.getLast().span().end();
         if (at == BLOCKS) {
             return OptionalLong.of(cost(pool, chain));
@@ -108,11 +110,13 @@ class RouterSearchTest {
             boolean fits =
                     offer.span().first() == at
                             && offer.freePositions() >= pool.criteria().positions()
-                            && chain.stream().noneMatch(s -> s.workerId().equals(offer.workerId()));
+                            && (!distinct
+                                    || chain.stream()
+                                            .noneMatch(s -> s.workerId().equals(offer.workerId())));
             if (fits) {
                 List<StageOffer> longer = new ArrayList<>(chain);
                 longer.add(offer);
-                OptionalLong with = best(pool, longer);
+                OptionalLong with = best(pool, longer, distinct);
                 if (with.isPresent() && (best.isEmpty() || with.getAsLong() < best.getAsLong())) {
                     best = with;
                 }

@@ -10,7 +10,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,10 +37,10 @@ class RouterTest {
     }
 
     @Test
-    void neverUsesAWorkerTwiceEvenWhereThatIsCheapest() {
+    void usesAWorkerTwiceOnlyIfThereIsNoOtherChain() {
         StageOffer slow = new StageOffer("z", "z:1", new Span(2, 4), 90_000, 64, 64, 0, 0);
         assertThat(route(4, offer("a", 0, 2), offer("a", 2, 4), slow)).isEqualTo("a z");
-        assertThat(route(4, offer("a", 0, 2), offer("a", 2, 4))).isEqualTo("none");
+        assertThat(route(4, offer("a", 0, 2), offer("a", 2, 4))).isEqualTo("a a");
     }
 
     @Test
@@ -55,7 +54,7 @@ class RouterTest {
     }
 
     @Test
-    void everyRouteOfRandomOffersTilesWithDistinctWorkers() {
+    void everyRouteOfRandomOffersTiles() {
         Random random = new Random(3);
         int found = 0;
         for (int round = 0; round < 500; round++) {
@@ -222,7 +221,6 @@ class RouterTest {
             next = stage.span().end();
         }
         assertThat(next).isEqualTo(8);
-        assertThat(route).extracting(StageOffer::workerId).doesNotHaveDuplicates();
     }
 
     private static StageOffer offer(String worker, int first, int end) {
@@ -290,10 +288,7 @@ class RouterTest {
             offers.add(new StageOffer(id, id + ":1", new Span(0, 2), half, 64, 64, 0, 0));
             offers.add(new StageOffer(id, id + ":1", new Span(2, 4), half, 64, 64, 0, 0));
         }
-        RouteCriteria terms =
-                RouteCriteria.capacityOnly(1)
-                        .withPrompt(promptTokens, 4096)
-                        .withMultiStage(new TreeSet<>(List.of("a", "b")));
+        RouteCriteria terms = RouteCriteria.capacityOnly(1).withPrompt(promptTokens, 4096);
         Router.Route route =
                 Router.route(4, offers, terms.withOneWorker(true), (_, _) -> 300).orElseThrow();
 

@@ -12,8 +12,6 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
-import coop.sahkar.proto.BaseLimits;
-import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.testing.SystemStage;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;
@@ -297,8 +295,6 @@ class ArchitectureTest {
             slices().matching("coop.sahkar.(**)")
                     .should()
                     .beFreeOfCycles()
-                    // The one exception, which exists only for workers of older releases.
-                    .ignoreDependency(BaseLimits.class, Grammar.class)
                     .check(projectClasses.that(resideInAnyPackage("coop.sahkar." + module + "..")));
         }
     }

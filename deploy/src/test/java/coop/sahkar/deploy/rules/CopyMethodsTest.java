@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
-import com.google.protobuf.ByteString;
 import coop.sahkar.client.ExtendedOptions;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -149,8 +148,7 @@ class CopyMethodsTest {
         int blocks = 1 + random.number() % 100;
         SessionId session = new SessionId(1, 2);
         List<RouteStage> route = route(random, blocks);
-        return new Ticket(
-                session, 1, "m", blocks, route, "", 1, 1, 1, false, ByteString.EMPTY, List.of());
+        return new Ticket(session, 1, "m", blocks, route, "", 1, 1, 1);
     }
 
     private static List<RouteStage> route(RandomValues random, int blocks) {

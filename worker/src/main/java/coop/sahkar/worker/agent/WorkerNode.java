@@ -348,7 +348,7 @@ public final class WorkerNode implements AutoCloseable {
     private WorkerHello hello(LlamaLibrary library) {
         Set<Capability> capabilities = EnumSet.allOf(Capability.class);
         capabilities.removeIf(capability -> !supports(library, capability));
-        WorkerHello.Builder hello = self.hello(library.hasFlashAttention()).toBuilder();
+        WorkerHello.Builder hello = self.hello().toBuilder();
         Architecture.all()
                 .forEach(row -> hello.addAllArchitectures(row.announcements(library::isAtLeast)));
         return Capabilities.announce(hello, capabilities)
@@ -365,16 +365,6 @@ public final class WorkerNode implements AutoCloseable {
             case ENCODERS -> LlamaEncoder.isSupportedBy(library);
             case V09_MODELS -> library.isAtLeast(LlamaRelease.V0_9);
             case IMAGE_ENCODER -> LlamaProjector.unavailableReason(library).isEmpty();
-            case SEVERAL_STAGES,
-                    EXTENDED_SAMPLING,
-                    EXTENDED_LIMITS,
-                    GROWING_RESERVATIONS,
-                    LAZY_TABLES,
-                    PREFETCH,
-                    LAYER_CHECKS,
-                    REASONING_BUDGET,
-                    REASONING_PHASE ->
-                    true;
         };
     }
 

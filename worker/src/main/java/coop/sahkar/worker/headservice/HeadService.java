@@ -1,6 +1,7 @@
 package coop.sahkar.worker.headservice;
 
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.ReasoningPhase;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -26,7 +27,6 @@ import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.Conversation;
 import coop.sahkar.worker.prompt.Detokenizer;
 import coop.sahkar.worker.prompt.OutputPhases;
-import coop.sahkar.worker.prompt.ReasoningLimits;
 import coop.sahkar.worker.prompt.RejectedRequestException;
 import coop.sahkar.worker.prompt.TextAssembler;
 import coop.sahkar.worker.ring.SessionDirectory;
@@ -168,9 +168,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         detokenizer(request, prepared, model),
                         prepared.stops(),
                         request.getDeliveredBytes(),
-                        new OutputPhases(
-                                started,
-                                ReasoningPhase.applies(request.getRequest(), sealed.ticket())));
+                        new OutputPhases(started, ReasoningPhase.affects(request.getRequest())));
         GenerationStart generation =
                 new GenerationStart(
                         sealed,
@@ -309,12 +307,12 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         .setHistoryRewritten(prepared.historyRewritten())
                         .setReasoningBudgetApplied(
                                 prepared.sampling().reasoningLimit() != null
-                                        && ReasoningLimits.hasBudget(request.getRequest(), ticket))
+                                        && ReasoningBudgets.mayApply(request.getRequest()))
                         .addAllRoute(ticket.stages().stream().map(Wire::toWire).toList());
         if (request.getRequest().getChat().getToolsCount() > 0) {
             started.setCallSyntax(template.callSyntax().toWire());
         }
-        PreparedRequest.reasoningTags(request.getRequest(), ticket, model)
+        PreparedRequest.reasoningTags(request.getRequest(), model)
                 .map(tags -> tags.toWire(prepared.prompt(), model.vocabulary()))
                 .ifPresent(started::setThoughts);
         return started.build();

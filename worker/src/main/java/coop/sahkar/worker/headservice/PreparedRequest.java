@@ -1,7 +1,5 @@
 package coop.sahkar.worker.headservice;
 
-import coop.sahkar.proto.Capabilities;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
@@ -26,7 +24,6 @@ import coop.sahkar.worker.stage.Vocabulary;
 import java.nio.charset.StandardCharsets;
 import java.time.LocalDateTime;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 
 /**
@@ -60,8 +57,8 @@ public record PreparedRequest(
         /** With the start of an assistant message, and the text that skips its reasoning. */
         SKIPPED_REASONING;
 
-        static Ending of(GenerateRequest request, Ticket ticket, HeadHost.HeadModel model) {
-            return reasoningTags(request, ticket, model).isPresent()
+        static Ending of(GenerateRequest request, HeadHost.HeadModel model) {
+            return reasoningTags(request, model).isPresent()
                     ? GENERATION_PROMPT
                     : SKIPPED_REASONING;
         }
@@ -89,7 +86,7 @@ public record PreparedRequest(
             throws RejectedRequestException {
         GenerateRequest request = run.getRequest();
         Vocabulary vocabulary = model.vocabulary();
-        checkCapabilities(request, ticket);
+        checkRanges(request);
         SamplingMessage requested =
                 withTextBias(vocabulary, sampling(request, model.chatTemplate()));
         Sampling sampling = SamplingAdapter.fromWire(withEndTokens(vocabulary, requested));
@@ -98,7 +95,7 @@ public record PreparedRequest(
             throw new RejectedRequestException(outOfRange.get());
         }
         checkStops(request.getStopList());
-        Prompt tokenized = prompt(request, model, now, Ending.of(request, ticket, model));
+        Prompt tokenized = prompt(request, model, now, Ending.of(request, model));
         int[] prompt = tokenized.tokens();
         if (!tokenized.content().tiles().isEmpty() && !ticket.images()) {
             throw rejected(
@@ -124,8 +121,7 @@ public record PreparedRequest(
                             .formatted(committed.length, limit));
         }
         return new PreparedRequest(
-                withReasoningLimit(
-                        sampling.startingAt(prompt.length), request, ticket, prompt, model),
+                withReasoningLimit(sampling.startingAt(prompt.length), request, prompt, model),
                 prompt,
                 committed,
                 limit,
@@ -136,24 +132,18 @@ public record PreparedRequest(
     }
 
     private static Sampling withReasoningLimit(
-            Sampling sampling,
-            GenerateRequest request,
-            Ticket ticket,
-            int[] prompt,
-            HeadHost.HeadModel model) {
+            Sampling sampling, GenerateRequest request, int[] prompt, HeadHost.HeadModel model) {
         Optional<Sampling.ReasoningLimit> limit =
-                ReasoningLimits.of(
-                        request, ticket, prompt, model.chatTemplate(), model.vocabulary());
+                ReasoningLimits.of(request, prompt, model.chatTemplate(), model.vocabulary());
         return sampling.toBuilder().reasoningLimit(limit.orElse(null)).build();
     }
 
     /** The tags of the reasoning that may precede the content; empty if none can. */
     static Optional<ReasoningTags> reasoningTags(
-            GenerateRequest request, Ticket ticket, HeadHost.HeadModel model) {
+            GenerateRequest request, HeadHost.HeadModel model) {
         return ReasoningTags.of(model.chatTemplate(), model.vocabulary())
                 .filter(tags ->
-                        request.hasChat()
-                                && ReasoningLimits.allowsReasoning(request, ticket, tags));
+                        request.hasChat() && ReasoningLimits.allowsReasoning(request, tags));
     }
 
     private static Drafter drafter(GenerateRequest request, int[] prompt, Vocabulary vocabulary)
@@ -178,22 +168,12 @@ public record PreparedRequest(
                         .build();
     }
 
-    private static void checkCapabilities(GenerateRequest request, Ticket ticket)
-            throws RejectedRequestException {
+    private static void checkRanges(GenerateRequest request) throws RejectedRequestException {
         Optional<Problem> outOfRange =
                 ExtendedSampling.check(request.getSampling())
                         .or(() -> ReasoningBudgets.check(request.getReasoningBudget()));
         if (outOfRange.isPresent()) {
             throw new RejectedRequestException(outOfRange.get());
-        }
-        for (Map.Entry<Capability, List<String>> needed :
-                Capabilities.neededBy(request).entrySet()) {
-            if (!ticket.required().contains(needed.getKey())) {
-                throw rejected(
-                        needed.getValue().getFirst(),
-                        "The coordinator that routed this request is too old for %s; upgrade it."
-                                .formatted(String.join(", ", needed.getValue())));
-            }
         }
     }
 

@@ -3,11 +3,9 @@ package coop.sahkar.worker.prompt;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import coop.sahkar.proto.CallSyntax;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.ReasoningPhase;
-import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ReasoningBudget;
@@ -35,12 +33,8 @@ public final class ReasoningLimits {
 
     /** Returns the limit; empty if the tail has no use for one or the model has no tags. */
     public static Optional<Sampling.ReasoningLimit> of(
-            GenerateRequest request,
-            Ticket ticket,
-            int[] prompt,
-            ChatTemplate template,
-            Vocabulary vocabulary) {
-        boolean limited = hasBudget(request, ticket);
+            GenerateRequest request, int[] prompt, ChatTemplate template, Vocabulary vocabulary) {
+        boolean limited = ReasoningBudgets.mayApply(request);
         ReasoningBudget budget = request.getReasoningBudget();
         Optional<ReasoningTags> tags =
                 ReasoningTags.of(template, vocabulary).filter(_ -> request.hasChat());
@@ -49,10 +43,9 @@ public final class ReasoningLimits {
         Optional<Sampling.DeferredGrammar> deferred =
                 tags.filter(found ->
                                 strict
-                                        ? allowsReasoning(request, ticket, found)
+                                        ? allowsReasoning(request, found)
                                                 && !found.isClosed(prompt, vocabulary)
-                                        : !grammar.isEmpty()
-                                                && ReasoningPhase.applies(request, ticket))
+                                        : !grammar.isEmpty() && ReasoningPhase.affects(request))
                         .map(found -> deferredGrammar(found, vocabulary));
         if (!limited && deferred.isEmpty()) {
             return Optional.empty();
@@ -80,17 +73,10 @@ public final class ReasoningLimits {
                         deferred.orElse(null)));
     }
 
-    /** A budget applies only if the ticket guarantees that every stage of the route knows it. */
-    public static boolean hasBudget(GenerateRequest request, Ticket ticket) {
-        return ReasoningBudgets.mayApply(request)
-                && ticket.required().contains(Capability.REASONING_BUDGET);
-    }
-
     /** True if reasoning may precede a chat's content; otherwise a grammar covers all output. */
-    public static boolean allowsReasoning(
-            GenerateRequest request, Ticket ticket, ReasoningTags tags) {
+    public static boolean allowsReasoning(GenerateRequest request, ReasoningTags tags) {
         return !ReasoningPhase.hasStrictGrammar(request)
-                || (ReasoningPhase.applies(request, ticket)
+                || (ReasoningPhase.affects(request)
                         && !tags.areIn(request.getSampling().getGrammar()));
     }
 

@@ -265,10 +265,10 @@ class WorkerNodeTest {
         node("w1");
         WorkerHello hello = Objects.requireNonNull(pool.hellos.get("w1"));
         assertThat(hello.getCapabilitiesList()).contains("several_stages", "extended_sampling");
-        assertThat(hello.getExtendedSampling()).isTrue();
+
         assertThat(hello.getArchitecturesList()).contains("llama");
         assertThat(hello.getArchitecturesList().contains("kimi-k3"))
-                .isEqualTo(hello.getV09Models());
+                .isEqualTo(hello.getCapabilitiesList().contains("v09_models"));
     }
 
     @Test

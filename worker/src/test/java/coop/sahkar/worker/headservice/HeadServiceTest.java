@@ -215,18 +215,12 @@ final class HeadServiceTest {
     }
 
     private RunRequest runRequest(UnaryOperator<GenerateRequest.Builder> change) {
-        return runRequest(true, change);
+        return runRequest(UnaryOperator.identity(), change);
     }
 
     private RunRequest runRequest(
-            boolean extendedSampling, UnaryOperator<GenerateRequest.Builder> change) {
-        return runRequest(UnaryOperator.identity(), extendedSampling, change);
-    }
+            UnaryOperator<Ticket> route, UnaryOperator<GenerateRequest.Builder> change) {
 
-    private RunRequest runRequest(
-            UnaryOperator<Ticket> route,
-            boolean extendedSampling,
-            UnaryOperator<GenerateRequest.Builder> change) {
         Ticket ticket =
                 new Ticket(
                         new SessionId(1, 2),
@@ -237,8 +231,7 @@ final class HeadServiceTest {
                         "",
                         1000,
                         NOW + 1000,
-                        1,
-                        extendedSampling);
+                        1);
         GenerateRequest.Builder request = GenerateRequest.newBuilder().setRequestId("r1");
         return RunRequest.newBuilder()
                 .setTicket(
@@ -347,7 +340,6 @@ final class HeadServiceTest {
                         .addAllImages(List.of(images));
         return runRequest(
                 ticket -> ticket.withImages(routeTakesImages),
-                true,
                 r -> r.setChat(Chat.newBuilder().addMessages(message)));
     }
 
@@ -455,16 +447,6 @@ final class HeadServiceTest {
         run(withSampling(s -> s.putLogitBias('a', 1).putLogitBias('c', -100).addTextBias(boost)));
         assertThat(started().sampling().logitBias())
                 .isEqualTo(Map.of((int) 'a', 3f, (int) 'b', 4f, (int) 'c', -100f));
-    }
-
-    @Test
-    void extendedSamplingNeedsARouteThatSupportsIt() {
-        SamplingMessage.Builder sampling =
-                SamplingMessage.newBuilder()
-                        .setExtended(ExtendedSamplingMessage.newBuilder().setTopA(0.5f));
-        Problem problem = refusal(runRequest(false, r -> r.setPrompt("a").setSampling(sampling)));
-        assertThat(problem.field()).isEqualTo("top_a");
-        assertThat(problem.message()).contains("coordinator", "upgrade");
     }
 
     @Test

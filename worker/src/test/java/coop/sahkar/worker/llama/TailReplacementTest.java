@@ -249,8 +249,7 @@ class TailReplacementTest {
                         "",
                         POSITIONS,
                         Long.MAX_VALUE,
-                        1,
-                        true);
+                        1);
         return new SealedTicket(ticket, new byte[0], new byte[0], "key");
     }
 

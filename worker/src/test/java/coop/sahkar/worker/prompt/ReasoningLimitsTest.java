@@ -2,13 +2,6 @@ package coop.sahkar.worker.prompt;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.google.protobuf.ByteString;
-import coop.sahkar.proto.Capability;
-import coop.sahkar.proto.KvTerms;
-import coop.sahkar.proto.RouteStage;
-import coop.sahkar.proto.SessionId;
-import coop.sahkar.proto.Span;
-import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.worker.head.ByteVocabulary;
@@ -17,7 +10,6 @@ import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 final class ReasoningLimitsTest {
@@ -43,29 +35,10 @@ final class ReasoningLimitsTest {
             GenerateRequest.newBuilder()
                     .setReasoningBudget(ReasoningBudget.newBuilder().setTokens(8));
 
-    private Ticket ticket = ticket(Capability.values());
-
-    private static Ticket ticket(Capability... required) {
-        return new Ticket(
-                new SessionId(1, 2),
-                1,
-                "m",
-                1,
-                List.of(new RouteStage("a", "a:1", new Span(0, 1))),
-                "",
-                64,
-                0,
-                1,
-                Set.of(required),
-                ByteString.EMPTY,
-                List.of(),
-                KvTerms.FIXED);
-    }
-
     private Optional<Sampling.ReasoningLimit> limit(String prompt, Vocabulary vocabulary) {
         request.getChatBuilder().addMessagesBuilder().setRole("user");
         int[] tokens = vocabulary.tokenize(prompt, false, true);
-        return ReasoningLimits.of(request.build(), ticket, tokens, TEMPLATE, vocabulary);
+        return ReasoningLimits.of(request.build(), tokens, TEMPLATE, vocabulary);
     }
 
     @Test
@@ -80,18 +53,13 @@ final class ReasoningLimitsTest {
     }
 
     @Test
-    void aGrammarWaitsOnlyIfTheModelMayReasonAndTheRouteIsCapable() {
+    void aGrammarWaitsOnlyIfTheModelMayReason() {
         request.getSamplingBuilder().setGrammar("root ::= [0-9]");
         assertThat(limit("x", VOCABULARY).orElseThrow().deferredGrammar()).isNull();
         request.setReasoningBeforeGrammar(true);
         assertThat(limit("x", VOCABULARY).orElseThrow().deferredGrammar())
                 .isEqualTo(new Sampling.DeferredGrammar(List.of(), "", List.of("<think>")));
         assertThat(limit("<think></think>\n", VOCABULARY).orElseThrow().deferredGrammar()).isNull();
-
-        ticket = ticket(Capability.REASONING_BUDGET);
-        assertThat(limit("x", VOCABULARY).orElseThrow().deferredGrammar()).isNull();
-        ticket = ticket();
-        assertThat(limit("x", VOCABULARY)).isEmpty();
     }
 
     @Test

@@ -176,11 +176,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         Deadline deadline = deadline(context);
         Function<Permit, CompletableFuture<Void>> steps =
                 permit ->
-                        prepare(
-                                        context,
-                                        GrpcResponseFormat.withGrammar(
-                                                sent, () -> runner.hasBaseLimits(sent.getModel())),
-                                        caller)
+                        prepare(context, GrpcResponseFormat.withGrammar(sent), caller)
                                 .thenAccept(request -> {
                                     rateLimiter.begin(
                                             permit,

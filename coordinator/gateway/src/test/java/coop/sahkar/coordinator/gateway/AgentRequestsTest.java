@@ -2,9 +2,6 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.proto.BaseLimits;
-import coop.sahkar.proto.Capabilities;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
@@ -66,42 +63,11 @@ class AgentRequestsTest {
         "/v1/messages, input_schema",
         "/api/chat, parameters"
     })
-    void everyApiEnforcesTheSchemasOfManyToolsOnACurrentWorker(String path, String schemaField) {
-        ScriptedHead old = head("a");
-        ScriptedHead current = head("b");
-        fixture.pool.outdated.add("a");
-
-        GenerateRequest request = sent(current, post(path, tools(142, schemaField, 4000)));
+    void everyApiEnforcesTheSchemasOfManyTools(String path, String schemaField) {
+        GenerateRequest request = sent(head("a"), post(path, tools(142, schemaField, 4000)));
 
         assertThat(request.getChat().getToolsCount()).isEqualTo(142);
         assertThat(request.getSampling().getGrammar()).contains("args-141 ::= t141-");
-        assertThat(old.requests).isEmpty();
-        assertThat(old.tokenized).isEmpty();
-    }
-
-    @Test
-    void tokensAreCountedOnACurrentWorker() {
-        ScriptedHead old = head("a");
-        head("b");
-        fixture.pool.outdated.add("a");
-        Caller.Reply reply = post("/v1/messages/count_tokens", tools(142, "input_schema", 10));
-        assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(old.tokenized).isEmpty();
-    }
-
-    @Test
-    void olderWorkersGetAGrammarWithinTheirLimits() {
-        ScriptedHead head = head("a");
-        Caller.Reply full = post(CHAT, tools(100));
-        assertThat(sent(head, full).getSampling().getGrammar()).contains("args-99 ::= t99-");
-        assertThat(full.header("x-sahkar-adjusted")).isEmpty();
-
-        fixture.pool.outdated.add("a");
-        Caller.Reply reduced = post(CHAT, tools(100));
-        GenerateRequest request = sent(head, reduced);
-        assertThat(request.getSampling().getGrammar()).contains("args-99 ::= object");
-        assertThat(BaseLimits.exceededBy(request)).isEmpty();
-        assertThat(reduced.header("x-sahkar-adjusted")).isEqualTo("tools");
     }
 
     @Test
@@ -114,15 +80,14 @@ class AgentRequestsTest {
     }
 
     @Test
-    void whatOlderWorkersRefuseNeedsTheCapability() {
+    void manyStopsLargeToolsAndColonsInNamesReachTheHead() {
         ScriptedHead head = head("a");
         for (String fields :
                 List.of(
                         "'stop':[" + "'x',".repeat(64) + "'y']",
                         tools(1, "parameters", 300_000),
                         "'tools':[{'function':{'name':'wiki:search'}}]")) {
-            assertThat(Capabilities.neededBy(sent(head, post(CHAT, fields))))
-                    .containsOnlyKeys(Capability.EXTENDED_LIMITS);
+            assertThat(sent(head, post(CHAT, fields)).hasChat()).isTrue();
         }
     }
 

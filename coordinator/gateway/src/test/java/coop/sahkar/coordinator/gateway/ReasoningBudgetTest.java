@@ -156,41 +156,4 @@ class ReasoningBudgetTest {
         assertThat(post(CHAT, "'reasoning_budget_message':'%s'".formatted(message)).status())
                 .isEqualTo(400);
     }
-
-    @ParameterizedTest
-    @CsvSource(
-            delimiter = '|',
-            quoteCharacter = '"',
-            textBlock =
-                    """
-                    /v1/chat/completions | 'response_format':{'type':'json_object'}  | reasoning
-                    /v1/chat/completions | 'regex':'a+','stream':true                | reasoning
-                    /v1/chat/completions | 'regex':'a+','enable_thinking':false      | ""
-                    /v1/responses        | 'text':{'format':{'type':'json_object'}}  | reasoning
-                    /api/chat            | 'format':'json'                           | reasoning
-                    /v1/completions      | 'regex':'a+'                              | ""
-                    """)
-    void outdatedWorkersThatSkipReasoningForAGrammarAreReported(
-            String path, String fields, String name) {
-        head("old", false);
-        head("new", true);
-        fixture.pool.outdated.add("old");
-        assertThat(adjusted(post(path, fields))).isEmpty();
-
-        fixture.pool.remove("new");
-        assertThat(adjusted(post(path, fields))).isEqualTo(name);
-    }
-
-    @Test
-    void outdatedWorkersServeABudgetOnlyIfNoOtherCan() {
-        ScriptedHead outdated = head("old", false);
-        ScriptedHead current = head("new", true);
-        fixture.pool.outdated.add("old");
-        assertThat(adjusted(post("/v1/messages", CLAUDE_CODE))).isEmpty();
-        assertThat(current.requests).hasSize(1);
-
-        fixture.pool.remove("new");
-        assertThat(adjusted(post("/v1/messages", CLAUDE_CODE))).isEqualTo("thinking");
-        assertThat(outdated.requests).hasSize(1);
-    }
 }

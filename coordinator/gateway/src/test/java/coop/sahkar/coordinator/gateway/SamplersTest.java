@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.TextFormat;
 import coop.sahkar.coordinator.gateway.core.Json;
-import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
@@ -73,19 +72,16 @@ class SamplersTest {
         return head.requests.getLast().getRequest().getSampling();
     }
 
-    private void setDefaults(String pairs, boolean olderWorkers) {
+    private void setDefaults(String pairs) {
         ModelDefaultsStatus.Builder defaults =
-                ModelDefaultsStatus.newBuilder()
-                        .putAllValues(ModelDefaults.pairs(pairs))
-                        .setOlderWorkers(olderWorkers);
+                ModelDefaultsStatus.newBuilder().putAllValues(ModelDefaults.pairs(pairs));
         fixture.pool.defaults = _ -> defaults.build();
     }
 
     @Test
     void aModelsDefaultsRankBetweenTheRequestsValuesAndTheDialects() {
         setDefaults(
-                "temperature=0.5 top_k=3 repetition_penalty=1.5 penalty_window=9 xtc_probability=0.5",
-                false);
+                "temperature=0.5 top_k=3 repetition_penalty=1.5 penalty_window=9 xtc_probability=0.5");
         for (Dialect dialect : DIALECTS) {
             SamplingMessage unset =
                     sampling(dialect, "\"temperature\":null,\"xtc_threshold\":0.25");
@@ -113,7 +109,7 @@ class SamplersTest {
 
     @Test
     void anOrderTurnsOffTheDefaultsThatItOmitsButNotTheRequestsValues() {
-        setDefaults("temperature=0.5 top_k=3 top_p=0.5 samplers=temperature;top_k", false);
+        setDefaults("temperature=0.5 top_k=3 top_p=0.5 samplers=temperature;top_k");
 
         SamplingMessage byDefault = sampling(CHAT, "\"min_p\":0.1");
         assertThat(byDefault.getTopP()).isEqualTo(1);
@@ -126,21 +122,8 @@ class SamplersTest {
     }
 
     @Test
-    void defaultsNeverNeedSamplersThatOlderWorkersLack() {
-        setDefaults(
-                "temperature=0.5 top_k=3 xtc_probability=0.5 samplers=temperature;xtc;top_k", true);
-
-        Caller.Reply reply = post(CHAT, "\"seed\":1");
-
-        assertThat(reply.header("x-sahkar-adjusted")).isEqualTo("xtc_probability, samplers");
-        SamplingMessage sampling = head.requests.getLast().getRequest().getSampling();
-        assertThat(sampling.hasExtended()).isFalse();
-        assertThat(sampling.getTopK()).isEqualTo(3);
-    }
-
-    @Test
     void aRequestsReasoningBudgetWinsOverTheModels() {
-        setDefaults("reasoning_budget=100", false);
+        setDefaults("reasoning_budget=100");
         Map.of("null", 100, "0", 0, "7", 7)
                 .forEach((requested, tokens) -> {
                     sampling(CHAT, "\"reasoning_budget_tokens\":" + requested);
@@ -199,11 +182,11 @@ class SamplersTest {
     }
 
     @Test
-    void neutralValuesNeedNoNewerWorker() {
+    void neutralValuesEnableNoSampler() {
         for (Dialect dialect : DIALECTS) {
-            assertThat(ExtendedSampling.used(sampling(dialect, NEUTRAL)))
-                    .as(dialect.path())
-                    .isEmpty();
+            SamplingMessage sampling = sampling(dialect, NEUTRAL);
+            assertThat(sampling.hasExtended()).as(dialect.path()).isFalse();
+            assertThat(sampling.getTextBiasList()).as(dialect.path()).isEmpty();
             assertThat(post(dialect, NEUTRAL).header("x-sahkar-adjusted"))
                     .as(dialect.path())
                     .isEmpty();

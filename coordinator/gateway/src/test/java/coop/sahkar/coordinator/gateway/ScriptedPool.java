@@ -28,7 +28,6 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.AccessPolicy;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -115,9 +114,6 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     /** The workers have no room for a session with more expected tokens. */
     public volatile int freeKvCells;
 
-    /** The workers that lack every capability. */
-    final Set<String> outdated = new CopyOnWriteArraySet<>();
-
     /** The key that signs tickets; null disables signing. */
     public volatile @Nullable KeyPair signer;
 
@@ -184,7 +180,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
         modelFailures.clear();
         task = ModelTask.GENERATION;
         gone.clear();
-        outdated.clear();
+
         refusal = null;
         restrictedRefusal = null;
         freeKvCells = Integer.MAX_VALUE;
@@ -264,10 +260,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
             return noRoute(Problem.Kind.CONTEXT_LENGTH_EXCEEDED, "At most 512 tokens are allowed.");
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
-            boolean capable = query.needs().isEmpty() || !outdated.contains(head.getKey());
-            if (capable
-                    && allows(query.servedBy(), head.getKey())
-                    && !avoid.contains(head.getKey())) {
+            if (allows(query.servedBy(), head.getKey()) && !avoid.contains(head.getKey())) {
                 return found(head.getKey(), head.getValue(), query);
             }
         }
@@ -305,7 +298,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         current.session(),
                         query.epoch() - 1,
                         "",
-                        Map.of(),
+                        Set.of(),
                         List.of(),
                         KvTerms.FIXED));
     }
@@ -356,7 +349,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                         lastTicketPositions,
                         Long.MAX_VALUE,
                         1,
-                        query.needs().keySet(),
+                        query.needs(),
                         ByteString.EMPTY,
                         List.of(),
                         KvTerms.FIXED);
@@ -444,11 +437,6 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
     @Override
     public int maxConcurrentGenerations() {
         return maxConcurrent;
-    }
-
-    @Override
-    public boolean allWorkersHave(String model, Capability capability) {
-        return outdated.isEmpty();
     }
 
     @Override

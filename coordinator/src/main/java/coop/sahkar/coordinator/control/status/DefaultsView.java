@@ -1,16 +1,11 @@
 package coop.sahkar.coordinator.control.status;
 
-import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
-import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.model.capacity.ModelCard;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
-import java.util.Collection;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
@@ -25,12 +20,7 @@ final class DefaultsView {
 
     private DefaultsView() {}
 
-    static ModelDefaultsStatus of(
-            ModelRecord model,
-            Map<String, String> settings,
-            ModelCard card,
-            Placement placement,
-            Collection<WorkerPresence> workers) {
+    static ModelDefaultsStatus of(ModelRecord model, Map<String, String> settings, ModelCard card) {
         boolean usesFile = "on".equals(settings.get(ModelDefaults.FILE));
         ModelDefaults values =
                 ModelDefaults.of(settings).orElse(usesFile ? card.sampling() : ModelDefaults.NONE);
@@ -39,24 +29,7 @@ final class DefaultsView {
                 .putAllFileValues(card.sampling().byName())
                 .putAllSettings(settings)
                 .addAllUnapplied(card.unapplied())
-                .setOlderWorkers(
-                        !values.isEmpty() && hasOlderWorkers(model.id(), placement, workers))
                 .build();
-    }
-
-    /** A model that is not loaded may get any worker. */
-    private static boolean hasOlderWorkers(
-            String modelId, Placement placement, Collection<WorkerPresence> workers) {
-        List<WorkerPresence> reporting =
-                workers.stream().filter(WorkerPresence::isReporting).toList();
-        List<WorkerPresence> assigned =
-                reporting.stream()
-                        .filter(worker ->
-                                placement.of(worker.workerId()).stream()
-                                        .anyMatch(shard -> shard.modelId().equals(modelId)))
-                        .toList();
-        return (assigned.isEmpty() ? reporting : assigned)
-                .stream().anyMatch(worker -> !worker.traits().has(Capability.EXTENDED_SAMPLING));
     }
 
     /** The values for {@code ModelStatus.sampling}. */

@@ -63,11 +63,9 @@ import coop.sahkar.proto.v1.RestoreStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.Arrays;
 import java.util.Comparator;
-import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
@@ -108,7 +106,6 @@ public final class PoolStatusView {
     private final ScanCache<String, Boolean> shardFailures;
     private final ScanCache<String, List<ModelStatus>> modelLists;
     private final ScanCache<String, ModelDefaultsStatus> modelDefaults;
-    private final ScanCache<String, Set<Capability>> commonCapabilities;
     private final ContextLimits sessionCapacity = new ContextLimits();
     private final RelayManager relay;
     private volatile IntSupplier running = () -> 0;
@@ -157,7 +154,6 @@ public final class PoolStatusView {
         this.shardFailures = new ScanCache<>(liveness);
         this.modelLists = new ScanCache<>(liveness);
         this.modelDefaults = new ScanCache<>(liveness);
-        this.commonCapabilities = new ScanCache<>(liveness);
     }
 
     /**
@@ -267,7 +263,7 @@ public final class PoolStatusView {
                     .filter(_ -> coverage.getMissingCount() == 0)
                     .ifPresent(coverage::setLayout);
             status.addModels(
-                    coverage.setDefaults(defaults(state, presence, model))
+                    coverage.setDefaults(defaults(state, model))
                             .setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
@@ -365,24 +361,6 @@ public final class PoolStatusView {
     }
 
     /**
-     * Returns the capabilities that all members' workers with layers of a model have, or else all
-     * guests'.
-     */
-    public Set<Capability> commonCapabilities(ModelRecord model) {
-        return commonCapabilities.get(
-                model.id(),
-                () -> {
-                    Set<Capability> common = EnumSet.allOf(Capability.class);
-                    Map<String, WorkerPresence> holders = liveness.holders(model.id());
-                    liveness.standings(log.state()).preferMembers(holders.keySet()).stream()
-                            .map(holders::get)
-                            .filter(Objects::nonNull)
-                            .forEach(worker -> common.retainAll(worker.traits().capabilities()));
-                    return common;
-                });
-    }
-
-    /**
      * Returns whether workers assigned to a model are expected to reconnect to this coordinator
      * shortly.
      */
@@ -431,18 +409,11 @@ public final class PoolStatusView {
         ModelRecord model = state.models().get(modelId);
         return model == null
                 ? ModelDefaultsStatus.getDefaultInstance()
-                : modelDefaults.get(modelId, () -> defaults(state, liveness.snapshot(), model));
+                : modelDefaults.get(modelId, () -> defaults(state, model));
     }
 
-    private ModelDefaultsStatus defaults(
-            PoolState state, Map<String, WorkerPresence> presence, ModelRecord model) {
-        List<WorkerPresence> workers =
-                liveness.standings(state).preferMembers(presence.keySet()).stream()
-                        .map(presence::get)
-                        .filter(Objects::nonNull)
-                        .toList();
-        return DefaultsView.of(
-                model, settings(state, model), facts(model).card(), state.placement(), workers);
+    private ModelDefaultsStatus defaults(PoolState state, ModelRecord model) {
+        return DefaultsView.of(model, settings(state, model), facts(model).card());
     }
 
     /** A model's stored settings, and those that the leader is about to store. */
@@ -519,7 +490,6 @@ public final class PoolStatusView {
                             live.prefetches().stream().map(WorkerAdapter::report).toList())
                     .addAllShards(live.shards().stream().map(WorkerAdapter::report).toList());
             Arrays.stream(Capability.values())
-                    .filter(capability -> capability != Capability.PREFETCH)
                     .filter(capability -> live.isReporting() && !live.traits().has(capability))
                     .forEach(capability -> status.addMissingCapabilities(capability.wireName()));
         }

@@ -143,8 +143,10 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
             if (phase != Phase.OPENED) {
                 throw new IllegalArgumentException("a worker sent hello twice on one stream");
             }
+            String name = "worker " + truncatedId(hello);
             Optional<Problem> versionProblem =
-                    ProtocolVersions.check(hello.getProtocol(), "worker " + truncatedId(hello));
+                    ProtocolVersions.check(hello.getProtocol(), name)
+                            .or(() -> Capabilities.checkBaseline(hello, name));
             if (versionProblem.isPresent()) {
                 refuse(versionProblem.get());
                 return;

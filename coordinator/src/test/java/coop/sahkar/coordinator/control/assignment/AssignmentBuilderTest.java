@@ -206,7 +206,6 @@ class AssignmentBuilderTest {
                         Map.of(),
                         Reach.DIRECT,
                         "",
-                        false,
                         List.of(onDisk),
                         0));
     }
@@ -248,7 +247,6 @@ class AssignmentBuilderTest {
                         Map.of(),
                         reach,
                         reach == Reach.RELAYED ? "relay/" + worker : "",
-                        false,
                         List.of(),
                         0));
     }

@@ -77,6 +77,6 @@ class PeerSourcesTest {
         List<HeldShard> disk = List.of(new HeldShard("m", new Span(first, end)));
         holders.add(
                 WorkerPresenceFixture.of(
-                        id, State.CONNECTED, 1, List.of(), 1, Map.of(), reach, "", false, disk, 0));
+                        id, State.CONNECTED, 1, List.of(), 1, Map.of(), reach, "", disk, 0));
     }
 }

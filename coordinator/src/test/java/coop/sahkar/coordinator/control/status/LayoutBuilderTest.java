@@ -56,7 +56,6 @@ class LayoutBuilderTest {
                 .map(text ->
                         new Replica(
                                 text.substring(0, 1),
-                                true,
                                 new AssignedShard(
                                         MODEL.id(),
                                         new Span(text.charAt(1) - '0', text.charAt(2) - '0'),

@@ -46,7 +46,7 @@ class StatusReportTest {
         WorkerStatus old =
                 worker("old", head()).toBuilder()
                         .addMissingCapabilities("future")
-                        .addMissingCapabilities("extended_sampling")
+                        .addMissingCapabilities("encoders")
                         .build();
         PoolStatus status =
                 PoolStatus.newBuilder().addWorkers(old).addWorkers(worker("new", head())).build();
@@ -54,7 +54,8 @@ class StatusReportTest {
                         StatusReport.details(status, Set.of())
                                 .lines()
                                 .filter(line -> line.contains("lacks")))
-                .containsExactly("old lacks support for extended samplers; upgrade it");
+                .containsExactly(
+                        "old lacks support for encoder models; let it use the bundled llama.cpp");
     }
 
     private static ShardReport.Builder head() {

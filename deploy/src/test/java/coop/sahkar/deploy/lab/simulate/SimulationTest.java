@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
-import coop.sahkar.coordinator.liveness.WorkerTraits;
 import coop.sahkar.coordinator.placement.Distances;
 import coop.sahkar.coordinator.placement.Move;
 import coop.sahkar.coordinator.placement.PlacementSnapshot;
@@ -16,7 +15,6 @@ import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.governance.Policy;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SeededTest;
 import coop.sahkar.testing.StricterInCampaign;
@@ -399,9 +397,7 @@ class SimulationTest {
                                         List.of(),
                                         0,
                                         GpuMemory.NONE,
-                                        seen.multiStage()
-                                                ? WorkerTraits.of(Capability.SEVERAL_STAGES)
-                                                : WorkerTraits.NONE)));
+                                        seen.traits())));
         return new PlacementSnapshot(
                 snapshot.state(),
                 presence,

@@ -30,7 +30,7 @@ public record WorkerDescriptor(
     /** Identifies this process, however often it restarts its worker. */
     private static final long INSTANCE = new SecureRandom().nextLong();
 
-    public WorkerHello hello(boolean flashAttention) {
+    public WorkerHello hello() {
         return WorkerHello.newBuilder()
                 .setProtocol(ProtocolVersions.ours())
                 .setWorkerId(workerId)
@@ -42,10 +42,6 @@ public record WorkerDescriptor(
                 .setThreads(threads)
                 .setRelay(relayMode.toWire())
                 .setOwner(owner)
-                .setSeveralStages(true)
-                .setExtendedSampling(true)
-                .setGrowingReservations(true)
-                .setFlashAttention(flashAttention)
                 .setInstance(INSTANCE)
                 .setDirectLinks(relayMode != RelayMode.ALWAYS)
                 .build();

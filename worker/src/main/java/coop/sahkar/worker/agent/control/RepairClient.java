@@ -1,7 +1,5 @@
 package coop.sahkar.worker.agent.control;
 
-import com.google.protobuf.InvalidProtocolBufferException;
-import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SpokenStatus;
@@ -11,8 +9,6 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RepairRequest;
 import coop.sahkar.proto.v1.RoutesGrpc;
-import coop.sahkar.proto.v1.SignedTicket;
-import coop.sahkar.proto.v1.Ticket;
 import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.head.RouteRequest;
@@ -86,23 +82,6 @@ public final class RepairClient implements RouteProvider {
         return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reachable.");
     }
 
-    /** An older coordinator drops capabilities, and may route over workers that lack them. */
-    private static boolean dropsRequirement(SignedTicket current, SignedTicket next) {
-        try {
-            Ticket before = Ticket.parseFrom(current.getTicket());
-            Ticket after = Ticket.parseFrom(next.getTicket());
-            return !Capabilities.requiredBy(after).containsAll(Capabilities.requiredBy(before));
-        } catch (InvalidProtocolBufferException _) {
-            return false;
-        }
-    }
-
-    private static Problem outdatedCoordinator() {
-        return Problem.of(
-                Problem.Kind.NOT_LEADER,
-                "A coordinator is too old for the features that this request uses; upgrade it.");
-    }
-
     /** Handles one coordinator's reply. */
     private final class ReplyObserver implements StreamObserver<RepairReply> {
         private final RouteRequest request;
@@ -125,13 +104,7 @@ public final class RepairClient implements RouteProvider {
                 return;
             }
             switch (reply.getReplyCase()) {
-                case NEXT -> {
-                    if (dropsRequirement(Tickets.toWire(request.newest()), reply.getNext())) {
-                        tryNext(request, remaining, callback, outdatedCoordinator());
-                    } else {
-                        admit(reply);
-                    }
-                }
+                case NEXT -> admit(reply);
                 case REFUSED -> {
                     Problem problem = Wire.fromWire(reply.getRefused());
                     if (reply.getAnotherHead()) {

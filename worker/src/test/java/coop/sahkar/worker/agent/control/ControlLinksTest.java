@@ -69,7 +69,7 @@ class ControlLinksTest {
     private final AtomicLong generation = new AtomicLong();
     private final ControlLinks links =
             new ControlLinks(
-                    SELF.hello(true),
+                    SELF.hello(),
                     () -> WorkerReport.newBuilder().setGeneration(generation.get()),
                     events,
                     QUICK,
@@ -240,7 +240,7 @@ class ControlLinksTest {
         coordinator.reportMillis = 50;
         links.start(List.of(coordinator.address()));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) >= 3);
-        assertThat(coordinator.received.getFirst().getHello()).isEqualTo(SELF.hello(true));
+        assertThat(coordinator.received.getFirst().getHello()).isEqualTo(SELF.hello());
         List<Long> sequences =
                 coordinator.received.stream()
                         .filter(WorkerMessage::hasReport)
@@ -359,7 +359,7 @@ class ControlLinksTest {
                 new ReconnectPolicy(new Backoff(5, 20), new Backoff(600_000, 600_000));
         try (ControlLinks slowLinks =
                 new ControlLinks(
-                        SELF.hello(true),
+                        SELF.hello(),
                         WorkerReport::newBuilder,
                         events,
                         slow,

@@ -251,9 +251,7 @@ public final class CompletionDispatcher {
     private HttpResponse generate(
             OpenAiRequest prepared, ApiFormat format, Caller caller, Permit permit) {
         String model = prepared.generate().getModel();
-        OpenAiRequest request =
-                prepared.clampToContext(runner.contextLength(model, caller))
-                        .fitToWorkers(() -> runner.hasBaseLimits(model));
+        OpenAiRequest request = prepared.clampToContext(runner.contextLength(model, caller));
         rateLimiter.begin(permit, caller, demand(request, caller));
         return CompletionHeaders.withAdjusted(
                 withServedBy(

@@ -6,7 +6,6 @@ import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.http.ServedByReader;
 import coop.sahkar.proto.ReasoningBudgets;
-import coop.sahkar.proto.ReasoningPhase;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.ReasoningBudget;
 import coop.sahkar.proto.v1.Rerouted;
@@ -94,9 +93,7 @@ public final class CompletionHeaders {
         if (requested && !started.getReasoningBudgetApplied()) {
             adjusted.add(budget.getParameter());
         }
-        if (started.getReasoningPhaseIgnored()) {
-            adjusted.add(ReasoningPhase.PARAMETER);
-        }
+
         UnaryOperator<String> displayName = workerNames;
         if (route == null && displayName != null) {
             route =

@@ -169,7 +169,7 @@ public final class AdmissionController {
                 : result;
     }
 
-    static boolean isTooLong(RouteResult result) {
+    private static boolean isTooLong(RouteResult result) {
         return result instanceof RouteResult.NoRoute(var problem, var _)
                 && problem.kind() == Problem.Kind.CONTEXT_LENGTH_EXCEEDED;
     }
@@ -367,7 +367,7 @@ public final class AdmissionController {
         if (full != null) {
             return full;
         }
-        RouteResult result = ReasoningRouting.selectRoute(pool, entry.request());
+        RouteResult result = selectRoute(pool.routes(), entry.request());
         long now = clockMillis.getAsLong();
         if (result instanceof RouteResult.NoRoute(var problem, var outlook)) {
             if (outlook == RouteOutlook.LOADING
@@ -389,7 +389,7 @@ public final class AdmissionController {
                 if (admitDonor(donor.get(), now, replies)) {
                     return null;
                 }
-                result = ReasoningRouting.selectRoute(pool, entry.request());
+                result = selectRoute(pool.routes(), entry.request());
                 if (result instanceof RouteResult.NoRoute(var problem, var _)
                         && shouldWait(entry, problem)) {
                     return problem;
@@ -437,8 +437,7 @@ public final class AdmissionController {
     /** Admits a request before its turn, if it gets a route through one of its donor's machines. */
     private boolean admitDonor(Waiter<Entry> waiter, long now, List<Reply> replies) {
         Entry entry = waiter.item();
-        if (!(ReasoningRouting.selectRoute(pool, entry.request())
-                instanceof RouteResult.Found found)) {
+        if (!(selectRoute(pool.routes(), entry.request()) instanceof RouteResult.Found found)) {
             return false;
         }
         Ticket route = found.route().ticket().ticket();

@@ -273,7 +273,8 @@ public final class GenerationRun implements AdmissionController.Applicant {
             case RoutingAction.Select(var query) ->
                     handle(
                             new Event.Routed(
-                                    ReasoningRouting.selectRoute(pool, lookUpPrefix(query))));
+                                    AdmissionController.selectRoute(
+                                            pool.routes(), lookUpPrefix(query))));
             case RoutingAction.Repair(var query, var reason) ->
                     repair(runner.standbys().applyTo(query), reason);
             case RoutingAction.FindSuccessor(var leaving, var query) ->

@@ -18,7 +18,6 @@ import coop.sahkar.coordinator.gateway.prefix.SharedPrefix;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.state.ModelUsage;
 import coop.sahkar.model.capacity.Outages;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
@@ -146,12 +145,6 @@ public final class GenerationRunner implements AutoCloseable {
 
     public ModelResolver models() {
         return models;
-    }
-
-    /** True if a worker of the model with this name or id is too old for the extended limits. */
-    public boolean hasBaseLimits(String model) {
-        String id = models().resolveId(model).orElse(model);
-        return !pool.allWorkersHave(id, Capability.EXTENDED_LIMITS);
     }
 
     /** The model's context length, capped by the caller's tier; 0 if unknown. */

@@ -543,7 +543,7 @@ public final class GenerationStateMachine {
                                 null,
                                 0,
                                 "",
-                                ReasoningRouting.needs(request, plan.ticket()),
+                                Set.of(),
                                 request.getServedByList(),
                                 KvTerms.FIXED)
                         .withImages(hasImages);

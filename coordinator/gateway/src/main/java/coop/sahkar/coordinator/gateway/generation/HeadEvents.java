@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.gateway.generation;
 
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.proto.ReasoningPhase;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
@@ -53,11 +52,7 @@ final class HeadEvents {
                                         maxPromptTokens(request, ticket)))
                         .setHistoryRewritten(reported.getHistoryRewritten())
                         .setReasoningBudgetApplied(reported.getReasoningBudgetApplied());
-        // Under a strict grammar, an older head does not report whether its model can reason.
-        started.setReasoningPhaseIgnored(
-                ReasoningPhase.affects(request)
-                        && !ReasoningPhase.applies(request, ticket)
-                        && (reported.hasThoughts() || ReasoningPhase.hasStrictGrammar(request)));
+
         if (request.getChat().getToolsCount() > 0) {
             started.setCallSyntaxValue(reported.getCallSyntaxValue());
         }

@@ -15,7 +15,6 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -58,7 +57,7 @@ public final class ProbeClient implements ProbeRunner {
                                 null,
                                 0,
                                 "",
-                                Map.of(),
+                                Set.of(),
                                 List.of(),
                                 KvTerms.FIXED)
                         .withKv(new KvTerms(RequestRules.estimatePromptTokens(request), 1, 0));

@@ -9,7 +9,6 @@ import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
-import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
@@ -21,7 +20,6 @@ import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.DetokenizeReply;
 import coop.sahkar.proto.v1.DetokenizeRequest;
-import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.SignedTicket;
@@ -162,8 +160,6 @@ public final class TokenizerClient {
     private RouteQuery query(String model, List<String> servedBy, Chat chat) {
         return RouteQuery.newSession(modelId(model), 1)
                 .withServedBy(servedBy)
-                .withNeeds(
-                        Capabilities.neededBy(GenerateRequest.newBuilder().setChat(chat).build()))
                 .withImages(RequestRules.hasImages(chat));
     }
 

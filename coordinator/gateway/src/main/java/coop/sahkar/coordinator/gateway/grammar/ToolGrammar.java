@@ -14,7 +14,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
 
 /**
  * Builds a GBNF grammar for tool calls whose arguments follow the tools' schemas. The
@@ -65,13 +64,11 @@ public final class ToolGrammar {
      * Returns a grammar for tool calls, or for either tool calls or text.
      *
      * @param textGrammar the grammar of the text; empty if the response must be a tool call
-     * @param fits tests a grammar against the workers' limits
      * @return empty if even the reduced grammar does not fit
      * @throws InvalidRequestException naming what is unsupported
      */
-    public static Optional<Result> of(
-            List<Tool> tools, boolean parallel, String textGrammar, Predicate<String> fits) {
-        return largest(builder -> builder.addAll(tools, parallel, textGrammar), fits);
+    public static Optional<Result> of(List<Tool> tools, boolean parallel, String textGrammar) {
+        return largest(builder -> builder.addAll(tools, parallel, textGrammar));
     }
 
     /**
@@ -80,24 +77,23 @@ public final class ToolGrammar {
      *
      * @throws InvalidRequestException naming what is unsupported
      */
-    public static Result withFreeText(List<Tool> tools, boolean parallel, Predicate<String> fits) {
-        return largest(builder -> builder.addWithFreeText(tools, parallel), fits)
+    public static Result withFreeText(List<Tool> tools, boolean parallel) {
+        return largest(builder -> builder.addWithFreeText(tools, parallel))
                 .orElse(new Result("", true));
     }
 
-    /** True if a grammar is within this release's limits after any head has added its syntax. */
-    public static boolean isWithinLimits(String grammar) {
+    /** True if a grammar is within the limits after any head has added its syntax. */
+    private static boolean isWithinLimits(String grammar) {
         return Arrays.stream(CallSyntax.values())
                 .allMatch(syntax -> Grammar.faultWithTools(syntax.complete(grammar)).isEmpty());
     }
 
-    private static Optional<Result> largest(
-            Consumer<ToolGrammar> addRules, Predicate<String> fits) {
+    private static Optional<Result> largest(Consumer<ToolGrammar> addRules) {
         for (boolean reduced : List.of(false, true)) {
             ToolGrammar builder = new ToolGrammar(reduced);
             addRules.accept(builder);
             String grammar = String.join("\n", builder.rules) + "\n";
-            if (fits.test(grammar)) {
+            if (isWithinLimits(grammar)) {
                 return Optional.of(new Result(grammar, reduced));
             }
         }

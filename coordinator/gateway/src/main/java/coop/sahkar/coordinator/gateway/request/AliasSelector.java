@@ -10,13 +10,11 @@ import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.ModelDefaults;
-import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.ModelStatus;
-import coop.sahkar.proto.v1.ResumePoint;
 import coop.sahkar.proto.v1.TokenizeRequest;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -66,10 +64,7 @@ public final class AliasSelector {
     }
 
     private OpenAiRequest applyDefaults(OpenAiRequest selected, ModelDefaults dialect) {
-        SamplingDefaults defaults = defaults(selected.generate(), dialect);
-        List<String> adjusted = new ArrayList<>();
-        return selected.mapPrompts(single -> defaults.apply(single, adjusted))
-                .withAdjusted(adjusted.stream().distinct().toList());
+        return selected.mapPrompts(defaults(selected.generate(), dialect)::apply);
     }
 
     /**
@@ -80,24 +75,18 @@ public final class AliasSelector {
     public CompletableFuture<GenerateRequest> select(GenerateRequest request, Caller caller) {
         return selectName(request, null, caller)
                 .thenApply(name -> request.toBuilder().setModel(name).build())
-                .thenApply(selected ->
-                        defaults(selected, ModelDefaults.NONE).apply(selected, new ArrayList<>()));
+                .thenApply(selected -> defaults(selected, ModelDefaults.NONE).apply(selected));
     }
 
     /** A resumed generation keeps the defaults that it began with. */
     private SamplingDefaults defaults(GenerateRequest request, ModelDefaults dialect) {
         ModelDefaultsStatus status =
                 runner.pool().defaults(models.resolveId(request.getModel()).orElse(""));
-        if (request.hasResume()) {
-            ResumePoint point = request.getResume().getPoint();
-            ModelDefaults original = ModelDefaults.parse(point.getDefaults());
-            Ticket ticket =
-                    original.isEmpty() ? null : runner.pool().verifyTicket(point.getTicket());
-            return new SamplingDefaults(
-                    original, dialect, ticket != null && !ticket.extendedSampling(), status);
-        }
-        return new SamplingDefaults(
-                ModelDefaults.of(status.getValuesMap()), dialect, status.getOlderWorkers(), status);
+        ModelDefaults model =
+                request.hasResume()
+                        ? ModelDefaults.parse(request.getResume().getPoint().getDefaults())
+                        : ModelDefaults.of(status.getValuesMap());
+        return new SamplingDefaults(model, dialect, status);
     }
 
     private CompletableFuture<String> selectName(

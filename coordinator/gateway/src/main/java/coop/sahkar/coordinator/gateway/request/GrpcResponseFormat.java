@@ -13,7 +13,6 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.function.BooleanSupplier;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
@@ -26,11 +25,9 @@ public final class GrpcResponseFormat {
     /**
      * Replaces the request's response format with a grammar, or validates the one that it has.
      *
-     * @param hasOlderWorkers whether any of the model's workers lacks the extended limits
      * @throws InvalidRequestException for the first error found
      */
-    public static GenerateRequest withGrammar(
-            GenerateRequest request, BooleanSupplier hasOlderWorkers) {
+    public static GenerateRequest withGrammar(GenerateRequest request) {
         String textGrammar =
                 switch (request.getFormCase()) {
                     case FORM_NOT_SET -> "";
@@ -43,7 +40,7 @@ public final class GrpcResponseFormat {
         GenerateRequest.Builder builder = request.toBuilder().clearForm().clearRequiredTools();
         String grammar =
                 ResponseFormat.validateGrammar(request.getSampling().getGrammar(), "grammar");
-        String baseGrammar = null;
+
         if (grammar.isEmpty()) {
             List<Tool> offered = readTools(request.getChat());
             Set<String> names = Set.copyOf(request.getRequiredToolsList());
@@ -56,11 +53,9 @@ public final class GrpcResponseFormat {
             }
             ToolReader.Tools tools = new ToolReader.Tools(offered, required, true);
             grammar = tools.grammar(textGrammar, new ArrayList<>());
-            baseGrammar = tools.baseGrammar(textGrammar, grammar);
         }
         builder.getSamplingBuilder().setGrammar(grammar);
-        GenerateRequest full = builder.build();
-        return ToolReader.forOlderWorkers(full, baseGrammar, hasOlderWorkers).orElse(full);
+        return builder.build();
     }
 
     private static List<Tool> readTools(Chat chat) {

@@ -15,7 +15,6 @@ import coop.sahkar.proto.v1.Resume;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
@@ -35,7 +34,6 @@ import tools.jackson.databind.JsonNode;
  * @param adjusted the parameters that are ignored or only partly honored
  * @param prompts any further prompts, and the echo and suffix settings
  * @param progress whether the stream reports prefill progress
- * @param baseGrammar the tools' grammar for older workers; null if they need or have no other
  * @param hidesReasoning whether the response must not show the reasoning
  */
 public record OpenAiRequest(
@@ -48,7 +46,6 @@ public record OpenAiRequest(
         List<String> adjusted,
         Prompts prompts,
         boolean progress,
-        @Nullable String baseGrammar,
         boolean hidesReasoning) {
 
     /** The names of the output limit; the first one present counts. */
@@ -125,7 +122,6 @@ public record OpenAiRequest(
                 names,
                 changed,
                 progress,
-                baseGrammar,
                 hidesReasoning);
     }
 
@@ -211,17 +207,6 @@ public record OpenAiRequest(
                 new Prompts(prompts.others(), false, List.of(), false, fillInMiddle, true));
     }
 
-    /**
-     * Returns a copy with a smaller grammar if that lets older workers serve the request.
-     *
-     * @param hasOlderWorkers whether any of the model's workers lacks the extended limits
-     */
-    public OpenAiRequest fitToWorkers(BooleanSupplier hasOlderWorkers) {
-        return ToolReader.forOlderWorkers(generate, baseGrammar, hasOlderWorkers)
-                .map(reduced -> withInput(reduced).withAdjusted(List.of("tools")))
-                .orElse(this);
-    }
-
     /** Returns a copy with {@code max_tokens} clamped to the model's context. */
     public OpenAiRequest clampToContext(int contextLength) {
         GenerateRequest clamped = RequestRules.clampToContext(generate, contextLength);
@@ -285,7 +270,6 @@ public record OpenAiRequest(
                 adjustedFields,
                 chat ? Prompts.NONE : Prompts.of(prompts, generate, fields),
                 stream && fields.flag("return_progress"),
-                tools.baseGrammar(textGrammar, grammar),
                 ReasoningFields.isHidden(fields));
     }
 

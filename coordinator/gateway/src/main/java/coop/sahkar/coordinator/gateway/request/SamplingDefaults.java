@@ -1,7 +1,6 @@
 package coop.sahkar.coordinator.gateway.request;
 
 import coop.sahkar.proto.DefaultParameter;
-import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.ReasoningSwitch;
 import coop.sahkar.proto.SamplerType;
@@ -16,21 +15,12 @@ import java.util.List;
  *
  * @param model the model's defaults
  * @param dialect the API's own defaults, which rank below the model's
- * @param olderWorkers whether the model's workers may lack the extended samplers. Defaults then
- *     never make a request need those
  * @param status the model's current settings
  */
-record SamplingDefaults(
-        ModelDefaults model,
-        ModelDefaults dialect,
-        boolean olderWorkers,
-        ModelDefaultsStatus status) {
-    /**
-     * Returns the request with its final parameters.
-     *
-     * @param adjusted receives the names of the parameters that older workers prevent
-     */
-    GenerateRequest apply(GenerateRequest request, List<String> adjusted) {
+record SamplingDefaults(ModelDefaults model, ModelDefaults dialect, ModelDefaultsStatus status) {
+
+    /** Returns the request with its final parameters. */
+    GenerateRequest apply(GenerateRequest request) {
         ModelDefaults own = model.filter(parameter -> isUnset(request, parameter));
         ModelDefaults all = own.orElse(dialect.filter(parameter -> isUnset(request, parameter)));
         GenerateRequest.Builder result = request.toBuilder().setAppliedDefaults(own.toString());
@@ -46,10 +36,7 @@ record SamplingDefaults(
         if (!order.isEmpty()) {
             SamplerOrder.applyToDefaults(order, request.getSampling(), sampling);
         }
-        if (olderWorkers && ExtendedSampling.used(request.getSampling()).isEmpty()) {
-            adjusted.addAll(ExtendedSampling.used(sampling.build()));
-            sampling.clearExtended();
-        }
+
         if (sampling.getExtended().getSerializedSize() == 0) {
             sampling.clearExtended();
         }

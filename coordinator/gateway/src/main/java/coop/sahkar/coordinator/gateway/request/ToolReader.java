@@ -4,19 +4,15 @@ import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.grammar.Tool;
 import coop.sahkar.coordinator.gateway.grammar.ToolGrammar;
-import coop.sahkar.proto.BaseLimits;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.ChatTool;
-import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.BooleanSupplier;
-import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
@@ -62,7 +58,7 @@ public final class ToolReader {
          */
         public String grammar(String textGrammar, List<String> adjusted) {
             ToolGrammar.Result result =
-                    fitting(textGrammar, ToolGrammar::isWithinLimits)
+                    fitting(textGrammar)
                             .orElseThrow(() ->
                                     new InvalidRequestException(
                                             "tools",
@@ -73,28 +69,16 @@ public final class ToolReader {
             return result.grammar();
         }
 
-        /**
-         * Returns a substitute for a grammar that exceeds the {@link BaseLimits}; null if it does
-         * not, or if there is none.
-         */
-        public @Nullable String baseGrammar(String textGrammar, String grammar) {
-            return offered.isEmpty() || BaseLimits.allowToolGrammar(grammar)
-                    ? null
-                    : fitting(textGrammar, BaseLimits::allowToolGrammar)
-                            .map(ToolGrammar.Result::grammar)
-                            .orElse(null);
-        }
-
-        private Optional<ToolGrammar.Result> fitting(String textGrammar, Predicate<String> fits) {
+        private Optional<ToolGrammar.Result> fitting(String textGrammar) {
             if (offered.isEmpty()) {
                 return Optional.of(new ToolGrammar.Result(textGrammar, false));
             }
             if (forced.isEmpty() && textGrammar.isEmpty()) {
-                return Optional.of(ToolGrammar.withFreeText(offered, parallel, fits));
+                return Optional.of(ToolGrammar.withFreeText(offered, parallel));
             }
             return forced.isEmpty()
-                    ? ToolGrammar.of(offered, parallel, textGrammar, fits)
-                    : ToolGrammar.of(forced, parallel, "", fits);
+                    ? ToolGrammar.of(offered, parallel, textGrammar)
+                    : ToolGrammar.of(forced, parallel, "");
         }
     }
 
@@ -127,22 +111,6 @@ public final class ToolReader {
             }
             default -> forMode(choice.asString(kind), tools, parallel);
         };
-    }
-
-    /**
-     * Returns the request with its {@link Tools#baseGrammar}; empty unless there are older workers,
-     * and that lets them serve it.
-     */
-    static Optional<GenerateRequest> forOlderWorkers(
-            GenerateRequest request,
-            @Nullable String baseGrammar,
-            BooleanSupplier hasOlderWorkers) {
-        if (baseGrammar == null || !hasOlderWorkers.getAsBoolean()) {
-            return Optional.empty();
-        }
-        GenerateRequest.Builder reduced = request.toBuilder();
-        reduced.getSamplingBuilder().setGrammar(baseGrammar);
-        return Optional.of(reduced.build()).filter(one -> BaseLimits.exceededBy(one).isEmpty());
     }
 
     /** Some clients wrap the mode in an object, and some send "any" for "required". */

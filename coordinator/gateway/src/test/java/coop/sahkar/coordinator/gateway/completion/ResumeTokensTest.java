@@ -74,15 +74,10 @@ class ResumeTokensTest {
         Set<Capability> required =
                 EnumSet.complementOf(
                         EnumSet.of(
-                                Capability.SEVERAL_STAGES,
                                 Capability.FLASH_ATTENTION,
                                 Capability.PLANNED_SESSIONS,
-                                Capability.GROWING_RESERVATIONS,
                                 Capability.ENCODERS,
                                 Capability.V09_MODELS,
-                                Capability.LAZY_TABLES,
-                                Capability.PREFETCH,
-                                Capability.LAYER_CHECKS,
                                 Capability.IMAGE_ENCODER));
         Ticket plain = ticket("caller", 3);
         Ticket ticket =

@@ -182,8 +182,6 @@ class ToolGrammarTest {
         String body = "{\"tools\":[" + tools + "],\"tool_choice\":\"required\"}";
         String grammar = grammar(body, "");
         assertThat(grammar).contains("args-39 ::= t39-");
-        assertThat(read(body).baseGrammar("", grammar))
-                .contains("call-key args-39", "args-39 ::= object\n");
     }
 
     @Test

@@ -359,16 +359,6 @@ public final class Diagnosis {
                     case IMAGE_ENCODER -> legacy || library.startsWith("llama.cpp v0.");
                     case FLASH_ATTENTION, PLANNED_SESSIONS, ENCODERS, V09_MODELS, IMAGE_ROWS ->
                             legacy;
-                    case SEVERAL_STAGES,
-                            EXTENDED_SAMPLING,
-                            GROWING_RESERVATIONS,
-                            LAZY_TABLES,
-                            PREFETCH,
-                            LAYER_CHECKS,
-                            EXTENDED_LIMITS,
-                            REASONING_BUDGET,
-                            REASONING_PHASE ->
-                            false;
                 });
         return missing;
     }

@@ -37,10 +37,7 @@ record DefaultsReport(String model, ModelDefaultsStatus status) {
                                             : "its chat template's default",
                                     model));
         }
-        if (status.getOlderWorkers() && values().needsExtendedSampling()) {
-            lines.add(
-                    "the default XTC and sampler order are skipped until its workers are upgraded; see 'sahkar workers'");
-        }
+
         return lines;
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.lab.faults;
 
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -120,7 +121,7 @@ final class LogWriteProbe implements AutoCloseable {
         stream.onNext(
                 WorkerMessage.newBuilder()
                         .setHello(
-                                WorkerHello.newBuilder()
+                                Capabilities.announce(WorkerHello.newBuilder(), Set.of())
                                         .setProtocol(ProtocolVersions.ours())
                                         .setWorkerId(id)
                                         .setEndpoint("127.0.0.1:1")

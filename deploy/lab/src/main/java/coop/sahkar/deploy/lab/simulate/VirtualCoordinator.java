@@ -24,7 +24,6 @@ import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.model.store.piece.ShardKey;
-import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -256,13 +255,8 @@ final class VirtualCoordinator {
         path.lastAssignment = null;
         path.lastPrefetches = null;
         path.draining = false;
-        WorkerTraits traits =
-                WorkerTraits.of(
-                        Capability.SEVERAL_STAGES,
-                        Capability.GROWING_RESERVATIONS,
-                        Capability.LAZY_TABLES,
-                        Capability.PREFETCH);
-        path.lease = leases.attached(worker.id(), traits, world.nowMillis());
+
+        path.lease = leases.attached(worker.id(), WorkerTraits.NONE, world.nowMillis());
         attached.put(worker.id(), path);
         path.sendDown(() -> path.worker.control().onWelcome(path, stream));
         assign(path);
