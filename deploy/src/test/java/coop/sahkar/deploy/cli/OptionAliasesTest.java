@@ -46,11 +46,6 @@ class OptionAliasesTest {
                 new Alias("simulate", "no-publishers", "kept", "true"),
                 new Alias("ledger", "allow-stale", "known", "true"),
                 new Alias("publish m.gguf", "keep-serving", "stay", "true"),
-                new Alias("bench", "token-rate", "pace", "7"),
-                new Alias("bench", "slow-clients", "slow", "7"),
-                new Alias("bench", "shared-prefix", "shared", "true"),
-                new Alias("bench", "multi-turn", "turns", "true"),
-                new Alias("bench", "speculative", "drafts", "true"),
                 new Alias("coordinator", "public-visibility", "visitors-see", "nothing"),
                 new Alias("models", "notice", "in", "30d"),
                 new Alias("policy", "expect", "if", "anonymous=off"));

@@ -94,21 +94,6 @@ public final class RingWarmup {
         return new RingWarmup(nanoClock).run(WARMUP_TOKENS);
     }
 
-    /**
-     * Times one generation, the same on every call, to show what the warm-up gains.
-     *
-     * @throws GeneralSecurityException if this JVM cannot sign tickets
-     */
-    public static Timing timeOneGeneration(LongSupplier nanoClock) throws GeneralSecurityException {
-        RingWarmup ring = new RingWarmup(() -> 0);
-        long startNanos = nanoClock.getAsLong();
-        int tokens = ring.run(1);
-        return new Timing(tokens, nanoClock.getAsLong() - startNanos);
-    }
-
-    /** The length and duration of a generation. */
-    public record Timing(int tokens, long nanos) {}
-
     private void step() {
         head.step();
         tail.step();

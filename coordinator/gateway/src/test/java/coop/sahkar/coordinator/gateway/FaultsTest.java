@@ -13,10 +13,15 @@ import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
+import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.util.Collections;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -299,6 +304,48 @@ class FaultsTest {
         fixture.timeOutSlowClient(head);
         assertThat(head.calls.getFirst().sent.get()).isLessThan(2_000);
         unread.body().close();
+    }
+
+    @Test
+    void aHundredClientsGetEveryTokenOnceBesideAStalledClient() throws Exception {
+        int clients = 100;
+        try (GatewayFixture fresh = new GatewayFixture()) {
+            fresh.pool.maxConcurrent = clients + 1;
+            String word = "x".repeat(50_000);
+            CountDownLatch full = new CountDownLatch(1);
+            ScriptedHead head =
+                    fresh.head(
+                            "a",
+                            (_, call) -> {
+                                call.started();
+                                call.out.setOnReadyHandler(() -> flood(call, word, full));
+                                flood(call, word, full);
+                            });
+            HttpRequest request = fresh.caller.postRequest("/v1/chat/completions", STREAM);
+            HttpResponse<InputStream> unread =
+                    fresh.caller.http().send(request, HttpResponse.BodyHandlers.ofInputStream());
+            assertThat(full.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
+
+            CountDownLatch allStarted = new CountDownLatch(clients);
+            ScriptedHead.Script reply = ScriptedHead.replying("one ", "two ", "three");
+            head.setScript((run, call) -> {
+                allStarted.countDown();
+                awaitQuietly(allStarted);
+                reply.play(run, call);
+            });
+            try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
+                Callable<String> chat = () -> text(fresh.caller.chat(STREAM));
+                assertThat(threads.invokeAll(Collections.nCopies(clients, chat)))
+                        .extracting(Future::resultNow)
+                        .containsOnly("one two three");
+            }
+
+            ScriptedHead.Call stalled = head.calls.getFirst();
+            assertThat(stalled.cancelled.getCount()).as("the stalled call is open").isOne();
+            assertThat(stalled.sent.get()).isLessThan(2_000);
+            unread.body().close();
+            await().until(() -> fresh.pool.released.size() == clients + 1);
+        }
     }
 
     /** Sends tokens for as long as gRPC flow control allows, up to 5,000. */

@@ -46,9 +46,9 @@ class ExperimentArgumentsTest {
     @Test
     void aDraftModelRequiresATargetModel() {
         assertRefused(
-                "--draft-model requires --model, and --speculative or --distance.",
+                "--draft-model requires --model and --distance.",
                 "bench",
-                "--speculative",
+                "--distance",
                 "--draft-model",
                 "small.gguf");
     }

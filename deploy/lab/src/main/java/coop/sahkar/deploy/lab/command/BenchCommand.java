@@ -1,6 +1,5 @@
 package coop.sahkar.deploy.lab.command;
 
-import coop.sahkar.base.datafolder.CoordinatorException;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
@@ -13,22 +12,15 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.common.Scaling;
 import coop.sahkar.deploy.lab.crowd.CrowdBench;
-import coop.sahkar.deploy.lab.load.GatewayReport;
-import coop.sahkar.deploy.lab.load.RecordBench;
 import coop.sahkar.deploy.lab.speed.BenchPlan;
 import coop.sahkar.deploy.lab.speed.BenchReport;
 import coop.sahkar.deploy.lab.speed.ChainBench;
 import coop.sahkar.deploy.lab.speed.ColdStartBench;
-import coop.sahkar.deploy.lab.speed.DraftBench;
 import coop.sahkar.deploy.lab.speed.EmbeddingBench;
 import coop.sahkar.deploy.lab.speed.HttpServerBench;
 import coop.sahkar.deploy.lab.speed.ImageBench;
-import coop.sahkar.deploy.lab.speed.MechanismBench;
-import coop.sahkar.deploy.lab.speed.RoundingBench;
 import coop.sahkar.deploy.lab.speed.SharedLoadBench;
-import coop.sahkar.deploy.lab.speed.SharedPrefixBench;
 import coop.sahkar.deploy.server.demo.DemoException;
-import coop.sahkar.deploy.server.demo.DemoFolder;
 import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.model.gguf.GgufFile;
@@ -42,7 +34,6 @@ import coop.sahkar.worker.stage.StageException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.GeneralSecurityException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -73,30 +64,21 @@ import picocli.CommandLine.Option;
             "  sahkar bench --stages 2 --threads 2 --sessions 8",
             "  sahkar bench --llama /opt/llama.cpp/build/bin",
             "  sahkar bench --delay 25",
-            "  sahkar bench --speculative --delay 25",
-            "  sahkar bench --speculative --delay 25 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --distance --delay 60 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --distance --delay 60 --uplink 25 --stages 2 --emulated-gpu",
             "  sahkar bench --crowd --donors 1000",
-            "  sahkar bench --mechanisms --model other.gguf",
-            "  sahkar bench --multi-turn --prompt 400",
-            "  sahkar bench --shared-prefix --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --shared-load --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --embeddings --model encoder.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --mmproj mmproj.gguf --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
             "  sahkar bench --cold-start --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
-            "  sahkar bench --rounding --model other.gguf",
             "  sahkar bench --depth 8000 --model other.gguf",
             "  sahkar bench --expert-layouts --model moe.gguf --llama /opt/llama.cpp/bin",
-            "  sahkar bench --gateway",
-            "  sahkar bench --record",
             "",
             "Keep the machine otherwise idle, with one core per worker thread."
         })
 @CommonOptions("--model --stages --prompt --tokens --sessions --json")
 final class BenchCommand extends Subcommand {
-    private static final String BUNDLED = "bundled";
     private static final String BUNDLED_FILE = "models/sahkar-tiny/sahkar-tiny-Q8_0.gguf";
     private static final int PROMPT_TOKENS = 512;
     private static final int TOKENS = 64;
@@ -106,8 +88,7 @@ final class BenchCommand extends Subcommand {
     @Option(
             names = "--shape",
             paramLabel = "SHAPE",
-            description =
-                    "160M or 1.1B; may be repeated. Default: 160M; with --multi-turn, the bundled model, which has trained weights.")
+            description = "160M or 1.1B; may be repeated. Default: 160M.")
     private List<String> shapes = List.of();
 
     @Option(
@@ -191,53 +172,18 @@ final class BenchCommand extends Subcommand {
                     "Also write the results to this file as JSON; - prints JSON instead of the table.")
     private @Nullable String json;
 
-    @Option(
-            names = "--mechanisms",
-            description =
-                    "Measure the JIT warm-up and the boundary log on disk instead, each with and without.")
-    private boolean mechanisms;
-
-    @Option(
-            names = "--record",
-            description =
-                    "Benchmark the public record instead: its size, the snapshot's size and the heap after years of use, and the time to verify, back up, restore and replicate it.")
-    private boolean publicRecord;
-
-    @Option(
-            names = "--years",
-            paramLabel = "N",
-            defaultValue = "1",
-            description = "With --record: the simulated years, up to 50. Default: 1.")
-    private int years;
-
-    @Option(
-            names = "--accounts",
-            paramLabel = "N",
-            defaultValue = "1000",
-            description = "With --record: the members, 10 to 10000. Default: 1000.")
-    private int accounts;
-
     @Mixin private MachinesBenchOptions machines = new MachinesBenchOptions();
 
-    @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
-
-    @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
-
     @Mixin private CrowdBenchOptions crowd = new CrowdBenchOptions();
-
-    @Mixin private DraftBenchOptions drafts = new DraftBenchOptions();
 
     @Mixin private DistanceBenchOptions distance = new DistanceBenchOptions();
 
     @Mixin private ColdStartBenchOptions coldStart = new ColdStartBenchOptions();
     @Mixin private EmbeddingBenchOptions embeddings = new EmbeddingBenchOptions();
     @Mixin private ImageBenchOptions images = new ImageBenchOptions();
-    @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
     @Mixin private DepthBenchOptions depth = new DepthBenchOptions();
     @Mixin private ExpertBenchOptions experts = new ExpertBenchOptions();
-
-    @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
 
     @Mixin private SharedLoadBenchOptions sharedLoad = new SharedLoadBenchOptions();
 
@@ -249,9 +195,6 @@ final class BenchCommand extends Subcommand {
         validate();
         if (machines.enabled()) {
             return benchMachines();
-        }
-        if (gateway.enabled()) {
-            return benchGateway();
         }
         if (crowd.enabled()) {
             return benchCrowd();
@@ -271,33 +214,14 @@ final class BenchCommand extends Subcommand {
         if (experts.enabled()) {
             return benchExpertLayouts();
         }
-        if (mechanisms) {
-            return benchMechanisms();
-        }
-        if (publicRecord) {
-            return benchRecord();
-        }
-
         if (distance.enabled()) {
             return benchDistance();
-        }
-        if (drafts.enabled()) {
-            return benchDrafts();
-        }
-        if (rounding.enabled()) {
-            return benchRounding();
-        }
-        if (shared.enabled()) {
-            return benchSharedPrefix();
         }
         if (sharedLoad.enabled()) {
             return benchSharedLoad();
         }
         if (served.enabled()) {
             return benchServers();
-        }
-        if (turns.enabled()) {
-            return benchSecondTurns();
         }
         return benchPipeline();
     }
@@ -342,13 +266,6 @@ final class BenchCommand extends Subcommand {
         return print(figures, ServerComparisonOptions.table(figures));
     }
 
-    private int benchRounding() throws IOException, InterruptedException {
-        for (String model : models(BUNDLED)) {
-            measureRounding(model);
-        }
-        return ExitCode.OK;
-    }
-
     private int benchPipeline() throws IOException, InterruptedException {
         List<BenchReport> reports = new ArrayList<>();
         for (String model : models("160M")) {
@@ -382,25 +299,6 @@ final class BenchCommand extends Subcommand {
         } else {
             Files.writeString(Path.of(json), text + "\n");
         }
-    }
-
-    private int benchGateway() throws IOException, InterruptedException {
-        GatewayReport figures = gateway.measure(orElse(tokens, TOKENS), this::reportStep);
-        writeJson(figures);
-        if (!"-".equals(json)) {
-            out().print(figures.table());
-            out().flush();
-        }
-        return figures.faults().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
-    }
-
-    private int benchDrafts() throws IOException, InterruptedException {
-        DraftBenchOptions.Workload workload =
-                new DraftBenchOptions.Workload(
-                        drafts.draftModel(file == null), tokens, delayMillis, rounds);
-        Map<String, DraftBench.Result> results =
-                drafts.measure(trainedModel(), workerConfig(), workload, this::reportStep);
-        return print(results, DraftBenchOptions.table(results));
     }
 
     private int benchEmbeddings() throws IOException, InterruptedException {
@@ -439,12 +337,7 @@ final class BenchCommand extends Subcommand {
     }
 
     private int benchDistance() throws IOException, InterruptedException {
-        Path draftModel =
-                drafts.draftModel(file == null)
-                        .orElseThrow(() ->
-                                new CommandFailure(
-                                        ExitCode.USAGE,
-                                        "--distance with --model requires --draft-model."));
+        Path draftModel = distance.draftModel(file == null);
         DistanceBenchOptions.Report report =
                 distance.measure(
                         new DistanceBenchOptions.Workload(
@@ -457,14 +350,6 @@ final class BenchCommand extends Subcommand {
                         served,
                         this::reportStep);
         return print(report, report.text());
-    }
-
-    private int benchSharedPrefix() throws IOException, InterruptedException {
-        Path model = trainedModel();
-        int sharedTokens = orElse(promptTokens, PROMPT_TOKENS / 2);
-        Map<String, SharedPrefixBench.Result> figures =
-                shared.measure(model, workerConfig(), sharedTokens, served, this::reportStep);
-        return print(figures, SharedPrefixBenchOptions.table(figures));
     }
 
     private int benchSharedLoad() throws IOException, InterruptedException {
@@ -506,47 +391,10 @@ final class BenchCommand extends Subcommand {
                 : ExitCode.FAILED;
     }
 
-    private int benchRecord() throws IOException, InterruptedException {
-        if (years < 1 || years > 50 || accounts < 10 || accounts > 10_000) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "--years takes 1 to 50, and --accounts 10 to 10000.");
-        }
-        try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
-            Map<String, Long> figures =
-                    new RecordBench(folder.path(), SahkarHome.launcher(), this::reportStep)
-                            .run(years, accounts);
-            writeJson(figures);
-            if (!"-".equals(json)) {
-                figures.forEach((name, value) ->
-                        out().printf("%-28s %,14d%n", name.replace('_', ' '), value));
-                out().flush();
-            }
-            return ExitCode.OK;
-        } catch (BenchException | CoordinatorException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
-        }
-    }
-
-    private int benchMechanisms() throws IOException {
-        try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
-            Path model = trainedModel();
-            MechanismBench.Result result =
-                    MechanismBench.run(library(llama, folder.path()), model, sizes(model));
-            writeJson(result);
-            if (!"-".equals(json)) {
-                out().println(result.table());
-                out().flush();
-            }
-            return ExitCode.OK;
-        } catch (GeneralSecurityException | StageException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
-        }
-    }
-
     private void validate() {
         served.validate();
         depth.validate();
-        drafts.validate(file != null, distance.enabled());
+        distance.validateDraftModel(file != null);
         distance.validate(stages, tokens, served.enabled(), machines.enabled());
         machines.validate(stages, distance.emulated());
         if (stages < 1 || stages > MAX_STAGES) {
@@ -604,21 +452,6 @@ final class BenchCommand extends Subcommand {
                                 "--type takes %s, not '%s'.".formatted(RandomModel.TYPES, type)));
     }
 
-    private int benchSecondTurns() throws IOException, InterruptedException {
-        for (String model : models(BUNDLED)) {
-            int prompt = orElse(promptTokens, PROMPT_TOKENS);
-            out().print(
-                            TurnsBenchOptions.measure(
-                                    model,
-                                    pool -> serve(pool, model),
-                                    prompt,
-                                    rounds,
-                                    this::reportStep));
-            out().flush();
-        }
-        return ExitCode.OK;
-    }
-
     /** Starts the workers and publishes the model. */
     private Path serve(DemoPool pool, String shape) throws IOException, InterruptedException {
         Path model = model(pool, shape);
@@ -630,13 +463,10 @@ final class BenchCommand extends Subcommand {
         return new DemoPool.WorkerConfig(stages, threads, 0, delayMillis > 0, llama);
     }
 
-    /** The given model, the bundled one, or a newly written one with random weights. */
+    /** The given model, or a newly written one with random weights. */
     private Path model(DemoPool pool, String shape) throws IOException, InterruptedException {
         if (file != null) {
             return file;
-        }
-        if (shape.equals(BUNDLED)) {
-            return SahkarHome.folder().resolve(BUNDLED_FILE);
         }
         TensorType tensorType = tensorType();
         Path model = pool.folder().resolve("random-%s-%s.gguf".formatted(shape, tensorType));
@@ -678,23 +508,6 @@ final class BenchCommand extends Subcommand {
         return llama == null
                 ? LlamaLibrary.bundled(SahkarHome.folder(), folder.resolve("library"))
                 : LlamaLibrary.inDirectory(llama);
-    }
-
-    private void measureRounding(String shape) throws IOException, InterruptedException {
-        try (ResourceScope lifetime = new ResourceScope()) {
-            DemoPool pool =
-                    lifetime.add(
-                            DemoPool.start(Policy.DEFAULT)); // Only its temporary folder is used.
-            Path model = model(pool, shape);
-            reportStep("computing completions twice");
-            RoundingBench.Result figures =
-                    RoundingBench.measure(
-                            library(llama, pool.folder()), model, threads, orElse(tokens, TOKENS));
-            out().println(RoundingBenchOptions.table(shape, figures));
-            out().flush();
-        } catch (DemoException | StageException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
-        }
     }
 
     static ModelSizes sizes(Path model) throws IOException {

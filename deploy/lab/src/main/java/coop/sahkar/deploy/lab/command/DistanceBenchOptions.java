@@ -5,6 +5,7 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
+import coop.sahkar.deploy.cli.model.ModelFile;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.lab.distance.DistanceRow;
@@ -33,6 +34,7 @@ import picocli.CommandLine.Option;
 
 /** The options and runner of {@code sahkar bench --distance}. */
 final class DistanceBenchOptions {
+    private static final String BUNDLED_DRAFT = "models/sahkar-tiny/sahkar-tiny-draft-F16.gguf";
     private static final int EMULATED_TOKENS = 160;
     private static final int WALL_CLOCK_TOKENS = 64;
     private static final int LONG_PROMPT_TOKENS = 2_000;
@@ -40,6 +42,13 @@ final class DistanceBenchOptions {
     private static final int MAX_CLIENTS = 16;
     private static final int MAX_LOSS_PERCENT = 20;
     private static final double MIN_UPLINK_MEGABITS = 0.5;
+
+    @Option(
+            names = "--draft-model",
+            paramLabel = "FILE.gguf",
+            description =
+                    "With --model and --distance: a small draft model with the same vocabulary.")
+    private @Nullable Path draftModelFile;
 
     @Option(
             names = "--distance",
@@ -171,6 +180,25 @@ final class DistanceBenchOptions {
                 new LinkConditions(delayMillis, uplink, 0),
                 new EmulatedRing.Costs(costs.get(0), costs.get(1), costs.get(2)),
                 slowStage);
+    }
+
+    void validateDraftModel(boolean hasModel) {
+        require(
+                draftModelFile == null || (enabled && hasModel),
+                "--draft-model requires --model and --distance.");
+        ModelFile.requireReadable(draftModelFile);
+    }
+
+    /** The bundled model comes with its own draft model. */
+    Path draftModel(boolean bundled) {
+        if (bundled) {
+            return SahkarHome.folder().resolve(BUNDLED_DRAFT);
+        }
+        if (draftModelFile == null) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--distance with --model requires --draft-model.");
+        }
+        return draftModelFile;
     }
 
     private boolean shapesPackets() {

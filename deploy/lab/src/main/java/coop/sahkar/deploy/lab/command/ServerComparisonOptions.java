@@ -40,7 +40,7 @@ final class ServerComparisonOptions {
     /** llama-server serves its one model under any name. */
     static final String ANY_MODEL = "any";
 
-    /** Context for the chat template and for the user message after a shared system prompt. */
+    /** Context for the chat template and for the user message. */
     private static final int EXTRA_CONTEXT_TOKENS = 1024;
 
     /** No generation timeouts: a busy machine takes long for thousands of tokens. */
@@ -51,7 +51,7 @@ final class ServerComparisonOptions {
             names = "--llama-server",
             paramLabel = "FILE",
             description =
-                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared-prefix or --shared-load, that benchmark's chats.")
+                    "Compare with this llama-server instead of a single process, alternating and all over HTTP: one completion, a long prompt, and up to --sessions concurrent completions; with --shared-load, that benchmark's chats.")
     private @Nullable Path llamaServer;
 
     @Option(

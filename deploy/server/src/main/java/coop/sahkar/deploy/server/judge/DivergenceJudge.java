@@ -10,9 +10,8 @@ import java.util.List;
  */
 public final class DivergenceJudge {
     /**
-     * Tokens whose logits differ by less than this may swap places when the batch size changes. It
-     * exceeds the largest shift of a small margin that {@code sahkar bench --rounding} has
-     * observed.
+     * Tokens whose logits differ by less than this may swap places when the batch size changes.
+     * Rounding shifts the logits of a real model by tenths.
      */
     public static final double TIE_TOLERANCE = 1;
 
