@@ -13,7 +13,6 @@ import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.Transition;
-import coop.sahkar.deploy.lab.load.PoolHistory;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.Work;

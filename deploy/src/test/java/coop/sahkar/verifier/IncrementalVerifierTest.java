@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
-import coop.sahkar.deploy.lab.load.PoolHistory;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.proto.record.Checkpoint;
 import coop.sahkar.verifier.IncrementalVerifier.Result;

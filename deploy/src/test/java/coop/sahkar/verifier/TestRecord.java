@@ -2,7 +2,6 @@ package coop.sahkar.verifier;
 
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.deploy.lab.load.PoolHistory;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.proto.record.Checkpoint;
 import java.io.IOException;

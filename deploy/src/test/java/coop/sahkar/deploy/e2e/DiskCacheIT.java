@@ -4,8 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.ChatMessage;
-import coop.sahkar.deploy.lab.speed.MultiTurnBench;
-import coop.sahkar.deploy.lab.speed.MultiTurnBench.Turn;
+import coop.sahkar.deploy.e2e.MultiTurnChats.Turn;
 import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.testing.SystemStage;
@@ -36,7 +35,7 @@ class DiskCacheIT {
             for (String name : List.of("other", "agent")) {
                 pool.run("publish", Distribution.bundledModel().toString(), "--name", name);
             }
-            MultiTurnBench agent = new MultiTurnBench(pool.client(), "agent");
+            MultiTurnChats agent = new MultiTurnChats(pool.client(), "agent");
             String story = "Tariq and Meera went to the sea. ".repeat(20);
             Turn first = agent.turn(List.of(ChatMessage.user(story)));
 
@@ -45,7 +44,7 @@ class DiskCacheIT {
             Turn afterPause = agent.turn(MultiTurnCacheIT.nextTurn(first));
             assertThat(afterPause.cachedTokens()).isGreaterThanOrEqualTo(first.promptTokens());
 
-            new MultiTurnBench(pool.client(), "other").turn(List.of(ChatMessage.user("Hi")));
+            new MultiTurnChats(pool.client(), "other").turn(List.of(ChatMessage.user("Hi")));
             await("the swap").until(() -> pool.shards().size() == 1);
             Turn afterSwap = agent.turn(MultiTurnCacheIT.nextTurn(afterPause));
             assertThat(afterSwap.cachedTokens()).isGreaterThanOrEqualTo(afterPause.promptTokens());

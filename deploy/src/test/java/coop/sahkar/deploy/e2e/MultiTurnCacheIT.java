@@ -8,7 +8,6 @@ import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.lab.speed.MultiTurnBench;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.testing.CampaignOnly;
@@ -84,36 +83,32 @@ class MultiTurnCacheIT {
         assertThat(promptTokens).as("tokens of the prompt").isLessThan(StageTimes.TILE_ROWS);
     }
 
-    private void assertSameUncached(MultiTurnBench.Turn turn) {
-
+    private void assertSameUncached(MultiTurnChats.Turn turn) {
         assertRoundsAlikeInAnyChunks(turn.promptTokens());
         assertThat(turn.cachedTokens()).isPositive();
-        MultiTurnBench.Turn uncached;
+        MultiTurnChats.Turn uncached;
         try (InferenceClient other = newAccount()) {
-            uncached = new MultiTurnBench(other, pool().model()).turn(turn.chat());
+            uncached = new MultiTurnChats(other, pool().model()).turn(turn.chat());
         }
         assertThat(uncached.text()).isEqualTo(turn.text());
         assertThat(uncached.cachedTokens()).isZero();
-        System.out.printf(
-                "second turn of %d tokens: %.1f ms, %.1f ms uncached%n",
-                turn.promptTokens(), turn.firstTokenMillis(), uncached.firstTokenMillis());
     }
 
     @Test
     @Order(1)
     void aChatResumesFromItsCachedPrefix() {
-        MultiTurnBench bench = new MultiTurnBench(pool().client(), pool().model());
-        List<MultiTurnBench.Turn> turns = bench.run(HISTORY_TOKENS, CHATS);
-        for (MultiTurnBench.Turn turn : turns) {
+        MultiTurnChats chats = new MultiTurnChats(pool().client(), pool().model());
+        List<MultiTurnChats.Turn> turns = chats.run(HISTORY_TOKENS, CHATS);
+        for (MultiTurnChats.Turn turn : turns) {
             assertThat(turn.promptTokens()).isGreaterThan(HISTORY_TOKENS - NEW_TOKENS);
             assertThat(turn.cachedTokens())
                     .isBetween(turn.promptTokens() - NEW_TOKENS, turn.promptTokens() - 1);
         }
-        long cachedAtHeads = turns.stream().mapToLong(MultiTurnBench.Turn::cachedTokens).sum();
+        long cachedAtHeads = turns.stream().mapToLong(MultiTurnChats.Turn::cachedTokens).sum();
         await("what the stages report")
                 .untilAsserted(() -> assertThat(reusedRows()).isEqualTo(3 * cachedAtHeads));
         try (InferenceClient client = newAccount()) {
-            new MultiTurnBench(client, pool().model())
+            new MultiTurnChats(client, pool().model())
                     .run(SHORT_TOKENS, CHATS)
                     .forEach(this::assertSameUncached);
         }
@@ -147,16 +142,16 @@ class MultiTurnCacheIT {
     @CampaignOnly
     void aWorkerThatDiedBetweenTwoTurnsIsReplaced() throws Exception {
         try (InferenceClient client = newAccount()) {
-            killBetweenTurns(new MultiTurnBench(client, pool().model()));
+            killBetweenTurns(new MultiTurnChats(client, pool().model()));
         }
     }
 
-    private void killBetweenTurns(MultiTurnBench bench) throws Exception {
+    private void killBetweenTurns(MultiTurnChats chats) throws Exception {
         for (int stage = 2; stage > 0; stage--) {
-            MultiTurnBench.Turn before = bench.run(SHORT_TOKENS, 1).getFirst();
+            MultiTurnChats.Turn before = chats.run(SHORT_TOKENS, 1).getFirst();
             RouteStage dead = before.completion().answering().route().get(stage);
             pool().node(dead.workerId()).kill();
-            MultiTurnBench.Turn next = bench.turn(nextTurn(before));
+            MultiTurnChats.Turn next = chats.turn(nextTurn(before));
             assertThat(next.cachedTokens())
                     .as(() -> "%s, then %s".formatted(before.completion(), next.completion()))
                     .isGreaterThan(before.promptTokens());
@@ -165,7 +160,7 @@ class MultiTurnCacheIT {
         }
     }
 
-    static List<ChatMessage> nextTurn(MultiTurnBench.Turn turn) {
+    static List<ChatMessage> nextTurn(MultiTurnChats.Turn turn) {
         List<ChatMessage> chat = new ArrayList<>(turn.chat());
         chat.add(ChatMessage.assistant(turn.text()));
         chat.add(ChatMessage.user("And after that?"));

@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
-import coop.sahkar.coordinator.gateway.core.StubGatewayPool;
 import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.routing.PreferredStage;
 import coop.sahkar.coordinator.routing.RepairLog;

@@ -1,18 +1,17 @@
-package coop.sahkar.deploy.lab.speed;
+package coop.sahkar.deploy.e2e;
 
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.lab.common.Medians;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** Measures the time to first token of the second turn of chats. */
-public final class MultiTurnBench {
+/** Runs greedy chats of several turns, for tests of the prefix cache. */
+final class MultiTurnChats {
     private static final int MAX_TOKENS = 8;
 
     /** Tokens per word are estimated from messages of this many words and of twice as many. */
@@ -26,28 +25,27 @@ public final class MultiTurnBench {
      *
      * @param chat the first message, its reply and a second message
      * @param completion the completion, with usage and timings
-     * @param firstTokenMillis the time to first token seen by the client
      */
-    public record Turn(List<ChatMessage> chat, Completion completion, double firstTokenMillis) {
-        public Turn {
+    record Turn(List<ChatMessage> chat, Completion completion) {
+        Turn {
             chat = List.copyOf(chat);
         }
 
-        public String text() {
+        String text() {
             return completion.text();
         }
 
-        public int promptTokens() {
+        int promptTokens() {
             return completion.usage().promptTokens();
         }
 
         /** The prompt tokens served from the previous turn's cached prefix. */
-        public int cachedTokens() {
+        int cachedTokens() {
             return completion.usage().cachedTokens();
         }
     }
 
-    public MultiTurnBench(InferenceClient client, String model) {
+    MultiTurnChats(InferenceClient client, String model) {
         this.client = client;
         this.model = model;
     }
@@ -58,7 +56,7 @@ public final class MultiTurnBench {
      *
      * @param historyTokens the approximate length of the first message, including the chat template
      */
-    public List<Turn> run(int historyTokens, int chats) {
+    List<Turn> run(int historyTokens, int chats) {
         int baseTokens = countPromptTokens(CALIBRATION_WORDS);
         int tokensPerWord =
                 Math.max(
@@ -80,17 +78,9 @@ public final class MultiTurnBench {
         return turns;
     }
 
-    /** Runs and times a single request. */
-    public Turn turn(List<ChatMessage> chat) {
-        long startNanos = System.nanoTime();
-        Completion completion = client.complete(request(chat));
-        long nanos = System.nanoTime() - startNanos - completion.timings().decode().toNanos();
-        return new Turn(chat, completion, nanos / 1e6);
-    }
-
-    /** The median time to first token. */
-    public static double medianMillis(List<Turn> turns) {
-        return Medians.of(turns.stream().mapToDouble(Turn::firstTokenMillis).toArray());
+    /** Runs a single request. */
+    Turn turn(List<ChatMessage> chat) {
+        return new Turn(chat, client.complete(request(chat)));
     }
 
     private InferenceRequest request(List<ChatMessage> messages) {

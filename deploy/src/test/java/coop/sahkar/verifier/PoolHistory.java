@@ -1,6 +1,5 @@
-package coop.sahkar.deploy.lab.load;
+package coop.sahkar.verifier;
 
-import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
@@ -11,14 +10,10 @@ import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Outcome;
-import coop.sahkar.coordinator.state.rules.RecordRules;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
-import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
-import coop.sahkar.governance.DailyUsage;
-import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -30,7 +25,6 @@ import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.record.Checkpoint;
-import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
@@ -47,13 +41,12 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
  * Builds a pool's history with the real state machine, on a simulated clock and without a Raft log.
  */
-public final class PoolHistory {
+final class PoolHistory {
     private static final String KEY_ID = "0123456789abcdef";
 
     private final KeyPair coordinatorKey = generate("Ed25519", NamedParameterSpec.ED25519);
@@ -63,7 +56,7 @@ public final class PoolHistory {
     private long commands;
 
     /** Upgrades a state to the newest feature level, which starts its record. */
-    public PoolHistory(PoolState initial, long startMillis) {
+    PoolHistory(PoolState initial, long startMillis) {
         state = initial;
         nowMillis = startMillis;
         Set<String> known = initial.cluster().coordinators().keySet();
@@ -80,56 +73,20 @@ public final class PoolHistory {
         apply(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
     }
 
-    /** Starts with many accounts, far faster than {@link #addAccount} could add them. */
-    static PoolHistory foundedBy(List<String> names, long startMillis) {
-        SortedMap<String, Account> accounts = new TreeMap<>();
-        SortedMap<String, ApiKey> keys = new TreeMap<>();
-        for (String name : names) {
-            accounts.put(
-                    name,
-                    new Account(name, name, Role.MEMBER, AccessPolicy.MEMBER, startMillis, true));
-            ApiKey key = apiKey(name, startMillis);
-            keys.put(key.hash(), key);
-        }
-        PoolState empty = PoolState.EMPTY;
-        return new PoolHistory(
-                new PoolState(
-                        empty.policy(),
-                        empty.workers(),
-                        empty.models(),
-                        empty.placement(),
-                        empty.ticketKeys(),
-                        new AccountRegistry(
-                                AccessPolicy.DEFAULT,
-                                accounts,
-                                keys,
-                                DailyUsage.NONE,
-                                new TreeMap<>(),
-                                Moderation.NONE),
-                        empty.ledger(),
-                        empty.cluster(),
-                        empty.members(),
-                        empty.assembly(),
-                        empty.governance(),
-                        empty.dashboard(),
-                        empty.recent()),
-                startMillis);
-    }
-
-    public PoolState state() {
+    PoolState state() {
         return state;
     }
 
-    public MerkleLog record() {
+    MerkleLog record() {
         return state.governance().record();
     }
 
-    public long nowMillis() {
+    long nowMillis() {
         return nowMillis;
     }
 
     /** Applies a command, and returns its refusal if there is one. */
-    public Optional<Refusal> attempt(Command command) {
+    Optional<Refusal> attempt(Command command) {
         commands++;
         Outcome outcome =
                 Transition.apply(
@@ -141,7 +98,7 @@ public final class PoolHistory {
     }
 
     /** Applies a command that must be accepted. */
-    public void apply(Command command) {
+    void apply(Command command) {
         attempt(command)
                 .ifPresent(refusal -> {
                     throw new IllegalStateException(refusal.message());
@@ -149,7 +106,7 @@ public final class PoolHistory {
     }
 
     /** Advances the clock, closes decided votes, and writes the entries that are due. */
-    public void advance(Duration duration) {
+    void advance(Duration duration) {
         nowMillis += duration.toMillis();
         for (Proposal proposal : state.assembly().openProposals()) {
             var _ = attempt(new Command.CloseProposal(proposal.id(), nowMillis));
@@ -157,19 +114,8 @@ public final class PoolHistory {
         apply(new Command.AdvanceRecord(nowMillis));
     }
 
-    /** Seals every full segment into a store, as a leader does. */
-    public void seal(SegmentStore store) throws IOException {
-        for (var seal = RecordRules.dueSeal(state);
-                seal.isPresent();
-                seal = RecordRules.dueSeal(state)) {
-            MerkleLog before = record();
-            apply(seal.get());
-            store.writeSealed(before, record());
-        }
-    }
-
     /** Adds an account and its API key, both with the name as their id. */
-    public void addAccount(String name) {
+    void addAccount(String name) {
         apply(
                 new Command.PutAccount(
                         new Account(name, name, Role.MEMBER, AccessPolicy.MEMBER, nowMillis)));
@@ -181,7 +127,7 @@ public final class PoolHistory {
                 name, Sha256.hexOf(name.getBytes(StandardCharsets.UTF_8)), name, "", atMillis, 0);
     }
 
-    public SigningKey newDevice() {
+    SigningKey newDevice() {
         KeyPair pair = generate("EC", new ECGenParameterSpec("secp256r1"));
         SigningKey key = SigningKey.of(pair.getPublic());
         privateKeys.put(key, pair.getPrivate());
@@ -189,12 +135,12 @@ public final class PoolHistory {
     }
 
     /** Builds the registration of a first device, or of a replacement for all devices. */
-    public Command registration(String name, boolean replace) {
+    Command registration(String name, boolean replace) {
         return new Command.RegisterSigningKey(name, newDevice(), replace, nowMillis);
     }
 
     /** Builds a statement that the member's newest device has signed. */
-    public Command statement(String name, Statement.Content content) {
+    Command statement(String name, Statement.Content content) {
         Member member = state.governance().member(name);
         String text =
                 new Statement(state.governance().poolId(), name, member.sequence() + 1, content)
@@ -207,7 +153,7 @@ public final class PoolHistory {
                 nowMillis);
     }
 
-    public Command proposal(String id, String author, Motion motion, Proposal.Change... changes) {
+    Command proposal(String id, String author, Motion motion, Proposal.Change... changes) {
         return new Command.OpenProposal(
                 new Proposal(
                         id,
@@ -223,7 +169,7 @@ public final class PoolHistory {
     }
 
     /** Builds a ballot, which is signed if the member has a device. */
-    public Command ballot(String name, String proposalId, boolean inFavour) {
+    Command ballot(String name, String proposalId, boolean inFavour) {
         int entry =
                 Objects.requireNonNull(state.assembly().proposals().get(proposalId))
                         .filing()
@@ -235,7 +181,7 @@ public final class PoolHistory {
                         name, new Statement.Ballot(proposalId, record().leafHash(entry), inFavour));
     }
 
-    public void postUsage(Map<String, Work> payers, Map<String, Work> workers) {
+    void postUsage(Map<String, Work> payers, Map<String, Work> workers) {
         apply(
                 new Command.PostUsage(
                         new UsageBatch(
@@ -249,7 +195,7 @@ public final class PoolHistory {
     }
 
     /** Signs any log with the key of this pool's coordinator. */
-    public Checkpoint checkpoint(MerkleLog log) {
+    Checkpoint checkpoint(MerkleLog log) {
         return Checkpoint.sign(
                 log.leafHash(0),
                 log.size(),

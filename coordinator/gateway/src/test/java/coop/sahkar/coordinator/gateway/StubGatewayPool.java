@@ -1,4 +1,4 @@
-package coop.sahkar.coordinator.gateway.core;
+package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.GatewayPool;
 import coop.sahkar.coordinator.audit.AuditCounts;
@@ -31,8 +31,8 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A base for the fake pools of tests and benchmarks, without TLS, signing keys or a public record.
- * A real pool implements {@link GatewayPool} directly, so that a missing method does not compile.
+ * A base for the fake pools of tests, without TLS, signing keys or a public record. A real pool
+ * implements {@link GatewayPool} directly, so that a missing method does not compile.
  */
 public abstract class StubGatewayPool implements GatewayPool {
     private final Dashboard dashboard = new Dashboard(() -> PoolState.EMPTY, new SecureRandom());
