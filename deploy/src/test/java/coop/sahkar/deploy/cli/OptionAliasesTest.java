@@ -36,14 +36,8 @@ class OptionAliasesTest {
 
     static Stream<Alias> aliases() {
         return Stream.of(
-                new Alias("faults", "count", "blows", "7"),
-                new Alias("faults", "clients", "readers", "7"),
-                new Alias("faults", "drop-traffic", "cut", "true"),
-                new Alias("faults", "suspend", "stop", "true"),
-                new Alias("faults", "drain", "leave", "true"),
                 new Alias("vote", "reason", "why", "broken"),
                 new Alias("workers", "reason", "why", "broken"),
-                new Alias("simulate", "no-publishers", "kept", "true"),
                 new Alias("ledger", "allow-stale", "known", "true"),
                 new Alias("publish m.gguf", "keep-serving", "stay", "true"),
                 new Alias("coordinator", "public-visibility", "visitors-see", "nothing"),
@@ -69,13 +63,8 @@ class OptionAliasesTest {
                 .isEqualTo(expected);
     }
 
-    /** picocli applies no defaults to a group of mutually exclusive options. */
-    static Stream<Alias> aliasesOutsideGroups() {
-        return aliases().filter(alias -> !List.of("cut", "stop", "leave").contains(alias.released));
-    }
-
     @ParameterizedTest
-    @MethodSource("aliasesOutsideGroups")
+    @MethodSource("aliases")
     void bothNamesWorkInTheEnvironmentAndInTheFile(Alias alias) throws IOException {
         String expected = parse(alias, "", Map.of(), "--" + alias.preferred + "=" + alias.value);
         for (String name : List.of(alias.preferred, alias.released)) {

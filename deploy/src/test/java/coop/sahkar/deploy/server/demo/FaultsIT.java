@@ -38,7 +38,7 @@ class FaultsIT {
 
     @Test
     void generationsSurviveKilledWorkersAndOnlyTheLostStageIsRecomputed() throws Exception {
-        JsonNode report = runFaults("--blows", "3");
+        JsonNode report = runFaults("--count", "3");
 
         assertAllFinished(report, 3);
         assertThat(report.get("survivor_rows_mean").asDouble()).isLessThan(FEW_ROWS);
@@ -53,7 +53,7 @@ class FaultsIT {
         Optional<String> obstacle = NamespaceNetwork.unavailableReason();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());
 
-        JsonNode report = runFaults("--cut", "--timeout-factor", "1", "--blows", "3");
+        JsonNode report = runFaults("--drop-traffic", "--timeout-factor", "1", "--count", "3");
 
         assertAllFinished(report, 3);
         assertThat(report.get("noticed_p50_millis").asDouble()).isPositive();

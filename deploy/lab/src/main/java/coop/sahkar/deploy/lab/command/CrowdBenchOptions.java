@@ -25,7 +25,7 @@ final class CrowdBenchOptions {
     private static final int DONORS_PER_REQUEST = 20;
 
     @Option(
-            names = {"--crowd", "--planner"},
+            names = "--crowd",
             description =
                     "Benchmark real coordinators instead, with imitated donors and callers over TLS: idle, through reboots and the leader's restart, and under load.")
     private boolean enabled;
@@ -54,7 +54,7 @@ final class CrowdBenchOptions {
     private @Nullable Integer rate;
 
     @Option(
-            names = {"--joining", "--writers"},
+            names = "--joining",
             paramLabel = "N",
             defaultValue = "64",
             description = "With --crowd: concurrent registrations. Default: 64.")

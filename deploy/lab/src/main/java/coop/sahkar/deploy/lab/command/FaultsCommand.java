@@ -91,7 +91,7 @@ final class FaultsCommand extends Subcommand {
     private static final int KV_HEADROOM = 8192;
 
     @Option(
-            names = {"--count", "--blows"},
+            names = "--count",
             paramLabel = "N",
             defaultValue = "30",
             description = "Number of faults to inject. Default: 30.")
@@ -108,30 +108,30 @@ final class FaultsCommand extends Subcommand {
 
     private static final class FaultOptions {
         @Option(
-                names = {"--suspend", "--stop"},
+                names = "--suspend",
                 description =
                         "Suspend the processes (SIGSTOP) instead of killing them: their connections stay open.")
-        private boolean stop;
+        private boolean suspend;
 
         @Option(
-                names = {"--drain", "--leave"},
+                names = "--drain",
                 description =
                         "Drain the processes (SIGTERM) instead of killing them: they hand over their sessions.")
-        private boolean leave;
+        private boolean drain;
 
         @Option(
-                names = {"--drop-traffic", "--cut"},
+                names = "--drop-traffic",
                 description =
                         "Drop traffic from a stage to the next, in that direction only, instead of killing. Uses network namespaces, so it needs root, iproute2 and iptables.")
-        private boolean cut;
+        private boolean dropTraffic;
 
         FaultBench.FaultType faultType() {
-            if (leave) {
+            if (drain) {
                 return FaultBench.FaultType.LEAVE;
             }
-            return cut
+            return dropTraffic
                     ? FaultBench.FaultType.CUT
-                    : stop ? FaultBench.FaultType.STOP : FaultBench.FaultType.KILL;
+                    : suspend ? FaultBench.FaultType.STOP : FaultBench.FaultType.KILL;
         }
     }
 
@@ -175,12 +175,12 @@ final class FaultsCommand extends Subcommand {
     private boolean localReads;
 
     @Option(
-            names = {"--clients", "--readers"},
+            names = "--clients",
             paramLabel = "N",
             defaultValue = "20",
             description =
                     "With --coordinators: concurrent generations, or clients with --partitions. Default: 20.")
-    private int readers;
+    private int clients;
 
     @ArgGroup private @Nullable ModelOptions modelOptions;
 
@@ -256,7 +256,7 @@ final class FaultsCommand extends Subcommand {
     private void validateCoordinatorOptions() {
         if (faultOptions != null
                 || modelOptions != null
-                || readers < 1
+                || clients < 1
                 || (coordinators != 3 && coordinators != 5)
                 || (changeMembers && coordinators != 3)) {
             throw new CommandFailure(
@@ -279,7 +279,7 @@ final class FaultsCommand extends Subcommand {
                     new PartitionBench(
                                     pool,
                                     network,
-                                    readers,
+                                    clients,
                                     reads,
                                     new Random(seed),
                                     this::reportStep)
@@ -305,7 +305,7 @@ final class FaultsCommand extends Subcommand {
             pool.serve(SahkarHome.folder().resolve(BUNDLED), WORKERS, STAGES);
             CoordinatorFaultReport report =
                     new CoordinatorFaultBench(
-                                    pool, readers, tokens, new Random(seed), this::reportStep)
+                                    pool, clients, tokens, new Random(seed), this::reportStep)
                             .run(
                                     new CoordinatorFaultBench.Campaign(
                                             changeMembers,

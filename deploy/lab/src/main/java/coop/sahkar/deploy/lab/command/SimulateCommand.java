@@ -90,7 +90,7 @@ final class SimulateCommand extends Subcommand {
     private boolean sessions;
 
     @Option(
-            names = {"--no-publishers", "--kept"},
+            names = "--no-publishers",
             description =
                     "Scenarios whose publishers exit, so that models exist only on workers' disks and must be resharded from there.")
     private boolean kept;
