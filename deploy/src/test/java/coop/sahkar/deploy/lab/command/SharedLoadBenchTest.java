@@ -71,10 +71,10 @@ class SharedLoadBenchTest {
     void theTableGivesThePoolsRatioToLlamaServer() {
         Map<String, Result> results = new LinkedHashMap<>();
         results.put("pool", new Result(0.3, 12, 29, 1, 2, 10, 5, 3, 150, 6600));
-        assertThat(SharedLoadBenchOptions.table(results)).doesNotContain("ratio");
+        assertThat(SharedLoadMode.table(results)).doesNotContain("ratio");
         results.put("llama-server", new Result(0.2, 20, 9, 0, 9, 50, 1, 1, 120, 6000));
 
-        assertThat(SharedLoadBenchOptions.table(results).replaceAll(" +", " "))
+        assertThat(SharedLoadMode.table(results).replaceAll(" +", " "))
                 .contains(
                         "requests refused 1 0 -",
                         "chats: worst first token, s 10.00 50.00 0.20",

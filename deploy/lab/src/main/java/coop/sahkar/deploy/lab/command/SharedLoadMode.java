@@ -12,6 +12,7 @@ import coop.sahkar.deploy.server.demo.DemoException;
 import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Policy;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -23,11 +24,10 @@ import java.util.Map;
 import java.util.function.Consumer;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.IntStream;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --shared-load}: agents and chats at once. */
-final class SharedLoadBenchOptions {
+/** {@code sahkar bench --shared-load}: agents and chats at once. */
+final class SharedLoadMode implements BenchMode {
     /** The default length of an agent's system prompt; the load then needs a context of 8,192. */
     private static final int SYSTEM_TOKENS = 2000;
 
@@ -71,25 +71,28 @@ final class SharedLoadBenchOptions {
                     "Benchmark a shared pool instead: three members chat while two coding agents work, each with a system prompt of --prompt tokens (default: 2000; 10 with the bundled model).")
     private boolean enabled;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return enabled;
     }
 
-    /**
-     * Runs the load against one server after the other, and returns the results by server name.
-     *
-     * @param promptTokens null for the default
-     */
-    Map<String, Result> measure(
-            Path model,
-            boolean isBundled,
-            DemoPool.WorkerConfig workers,
-            @Nullable Integer promptTokens,
-            ServerComparisonOptions comparison,
-            Consumer<String> steps)
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
+            throws IOException, InterruptedException {
+        Map<String, Result> results = measure(options, output::step);
+        output.print(results, table(results));
+        return ExitCode.OK;
+    }
+
+    /** Runs the load against one server after the other, and returns the results by server name. */
+    private static Map<String, Result> measure(BenchOptions options, Consumer<String> steps)
             throws InterruptedException {
-        int defaultTokens = isBundled ? BUNDLED_SYSTEM_TOKENS : SYSTEM_TOKENS;
-        int tokens = promptTokens == null ? defaultTokens : promptTokens;
+        Path model = options.trainedModel();
+        DemoPool.WorkerConfig workers = options.workers();
+        LlamaServerOptions comparison = options.peers();
+        int tokens =
+                options.promptTokens(
+                        options.model() == null ? BUNDLED_SYSTEM_TOKENS : SYSTEM_TOKENS);
         Map<String, Result> results = new LinkedHashMap<>();
         try {
             results.put("pool", measurePool(model, workers, tokens, steps));
@@ -125,7 +128,7 @@ final class SharedLoadBenchOptions {
             Path model,
             DemoPool.WorkerConfig workers,
             int systemTokens,
-            ServerComparisonOptions comparison,
+            LlamaServerOptions comparison,
             Consumer<String> steps)
             throws InterruptedException {
         int slots = SharedLoadBench.ACCOUNTS;

@@ -18,11 +18,10 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --embeddings}. */
-final class EmbeddingBenchOptions {
+/** {@code sahkar bench --embeddings}. */
+final class EmbeddingMode implements BenchMode {
     /** llama-server's default batch size, which is also its longest text. */
     private static final int TOKENS_PER_SLOT = 512;
 
@@ -32,19 +31,25 @@ final class EmbeddingBenchOptions {
                     "With --model and --llama-server: compare the texts per second of an embedding model on one worker with llama-server's, which gets as many threads and --sessions slots.")
     private boolean enabled;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return enabled;
     }
 
-    /** Runs the benchmark and returns the results by workload. */
-    static Map<String, EmbeddingBench.Result> measure(
-            @Nullable Path model,
-            @Nullable Path llamaServer,
-            DemoPool.WorkerConfig worker,
-            int slots,
-            int rounds,
-            Consumer<String> steps)
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
             throws IOException, InterruptedException {
+        Map<String, EmbeddingBench.Result> results = measure(options, output::step);
+        output.print(results, table(results));
+        return ExitCode.OK;
+    }
+
+    /** Runs the benchmark and returns the results by workload. */
+    private static Map<String, EmbeddingBench.Result> measure(
+            BenchOptions options, Consumer<String> steps) throws IOException, InterruptedException {
+        Path model = options.model();
+        Path llamaServer = options.peers().llamaServer();
+        DemoPool.WorkerConfig worker = options.singleWorker();
         if (model == null || llamaServer == null) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--embeddings requires --model and --llama-server.");
@@ -56,22 +61,22 @@ final class EmbeddingBenchOptions {
                     new LlamaServer.Setup(
                             llamaServer,
                             worker.threads(),
-                            slots,
+                            options.sessions(),
                             TOKENS_PER_SLOT,
                             List.of("--embeddings"));
             LlamaServer peer = lifetime.add(LlamaServer.start(setup, model));
             String key = HostKey.read(pool.folder().resolve("coordinator")).orElse("");
             return EmbeddingBench.run(
                     new EmbeddingBench.Server("http://" + pool.address(), key, pool.modelId()),
-                    new EmbeddingBench.Server(peer.url(), "", ServerComparisonOptions.ANY_MODEL),
-                    rounds,
+                    new EmbeddingBench.Server(peer.url(), "", LlamaServerOptions.ANY_MODEL),
+                    options.rounds(),
                     steps);
         } catch (DemoException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    static String table(Map<String, EmbeddingBench.Result> results) {
+    private static String table(Map<String, EmbeddingBench.Result> results) {
         Table table = new Table("texts/s", "pool", "llama-server", "ratio");
         results.forEach((name, result) ->
                 table.row(

@@ -16,28 +16,34 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --cold-start}. */
-final class ColdStartBenchOptions {
+/** {@code sahkar bench --cold-start}. */
+final class ColdStartMode implements BenchMode {
     @Option(
             names = "--cold-start",
             description =
                     "With --llama-server: compare the time to the first token of a model that is on disk but not loaded.")
     private boolean enabled;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return enabled;
     }
 
-    static ColdStartBench.Result measure(
-            Path model,
-            @Nullable Path llamaServer,
-            DemoPool.WorkerConfig workers,
-            int rounds,
-            Consumer<String> steps)
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
             throws IOException, InterruptedException {
+        ColdStartBench.Result result = measure(options, output::step);
+        output.print(result, table(result));
+        return ExitCode.OK;
+    }
+
+    private static ColdStartBench.Result measure(BenchOptions options, Consumer<String> steps)
+            throws IOException, InterruptedException {
+        Path model = options.trainedModel();
+        Path llamaServer = options.peers().llamaServer();
+        DemoPool.WorkerConfig workers = options.workers();
         if (llamaServer == null) {
             throw new CommandFailure(ExitCode.USAGE, "--cold-start requires --llama-server.");
         }
@@ -50,13 +56,13 @@ final class ColdStartBenchOptions {
                             1,
                             ModelSize.USEFUL_POSITIONS,
                             List.of());
-            return ColdStartBench.run(pool, peer, model, rounds, steps);
+            return ColdStartBench.run(pool, peer, model, options.rounds(), steps);
         } catch (DemoException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    static String table(ColdStartBench.Result result) {
+    private static String table(ColdStartBench.Result result) {
         Table table = new Table("", "pool", "llama-server");
         table.row(
                 "seconds to the first token",

@@ -15,8 +15,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options and runner of {@code sahkar bench --crowd}. */
-final class CrowdBenchOptions {
+/** {@code sahkar bench --crowd}. */
+final class CrowdMode implements BenchMode {
     private static final int MIN_DONORS = 20;
     private static final int MAX_COORDINATORS = 5;
     private static final int MAX_JOINING = 1_000;
@@ -76,11 +76,23 @@ final class CrowdBenchOptions {
                     "With --crowd: measure a raid by this many guests instead, of whom one in five lends a dishonest worker. Default: 500.")
     private @Nullable Integer guests;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return enabled || replicated || guests != null;
     }
 
-    Map<String, Number> measure(Consumer<String> steps) throws IOException, InterruptedException {
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
+            throws IOException, InterruptedException {
+        Map<String, Number> figures = measure(output::step);
+        output.print(figures, table(figures));
+        return figures.getOrDefault(CrowdBench.FAILURES, 0).intValue() == 0
+                ? ExitCode.OK
+                : ExitCode.FAILED;
+    }
+
+    private Map<String, Number> measure(Consumer<String> steps)
+            throws IOException, InterruptedException {
         CrowdBench.Plan plan =
                 new CrowdBench.Plan(
                         within("--donors", donors, MIN_DONORS, Transition.MAX_WORKERS),
@@ -113,7 +125,7 @@ final class CrowdBenchOptions {
         return value;
     }
 
-    static String table(Map<String, Number> figures) {
+    private static String table(Map<String, Number> figures) {
         StringBuilder text = new StringBuilder();
         figures.forEach((name, value) ->
                 text.append(

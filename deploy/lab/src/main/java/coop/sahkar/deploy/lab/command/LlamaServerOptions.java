@@ -3,40 +3,26 @@ package coop.sahkar.deploy.lab.command;
 import coop.sahkar.base.datafolder.HostKey;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
-import coop.sahkar.base.process.SahkarHome;
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.http.OpenAiProvider;
 import coop.sahkar.client.provider.DataUse;
 import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.deploy.cli.support.ResourceScope;
-import coop.sahkar.deploy.lab.common.BenchException;
-import coop.sahkar.deploy.lab.common.Scaling.Workload;
-import coop.sahkar.deploy.lab.speed.HttpServerBench;
 import coop.sahkar.deploy.lab.speed.LlamaServer;
 import coop.sahkar.deploy.lab.speed.RpcServers;
-import coop.sahkar.deploy.server.demo.DemoException;
 import coop.sahkar.deploy.server.demo.DemoPool;
-import coop.sahkar.deploy.terminal.Table;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
-import java.util.Map;
-import java.util.TreeSet;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/**
- * The options and runner with which {@code sahkar bench} compares a pool with llama.cpp's own
- * servers, all over HTTP.
- */
-final class ServerComparisonOptions {
+/** Names and starts llama.cpp's own servers, with which several benchmarks compare a pool. */
+final class LlamaServerOptions {
     /** llama-server serves its one model under any name. */
     static final String ANY_MODEL = "any";
 
@@ -77,52 +63,6 @@ final class ServerComparisonOptions {
     void validate() {
         if (rpcServer != null && llamaServer == null) {
             throw new CommandFailure(ExitCode.USAGE, "--rpc-server requires --llama-server.");
-        }
-    }
-
-    /** Runs the benchmark and returns the results by server name. */
-    Map<String, HttpServerBench.Result> measure(
-            Path model, DemoPool.WorkerConfig workers, Workload workload, Consumer<String> steps)
-            throws InterruptedException {
-        try (ResourceScope lifetime = new ResourceScope()) {
-            DemoPool pool = lifetime.add(DemoPool.start(coop.sahkar.governance.Policy.DEFAULT));
-            pool.serve(SahkarHome.launcher(), model, workers, workers.workers(), steps);
-            HttpServerBench bench = new HttpServerBench(workload.promptTokens(), workload.tokens());
-            bench.add("pool", client(lifetime, pool), pool.modelId());
-            int chatTokens = workload.promptTokens() + workload.tokens();
-            bench.add(
-                    "llama-server",
-                    startLlamaServer(
-                            lifetime,
-                            model,
-                            workers,
-                            workload.sessions(),
-                            chatTokens,
-                            List.of(),
-                            steps),
-                    ANY_MODEL);
-            if (rpcServer != null) {
-                List<String> rpcArguments =
-                        lifetime.add(
-                                        RpcServers.start(
-                                                rpcServer, workers.workers(), workers.threads()))
-                                .arguments();
-                bench.add(
-                        "its RPC",
-                        startLlamaServer(
-                                lifetime,
-                                model,
-                                workers,
-                                workload.sessions(),
-                                chatTokens,
-                                rpcArguments,
-                                steps),
-                        ANY_MODEL);
-            }
-
-            return bench.run(workload.concurrencies(), workload.rounds(), steps);
-        } catch (DemoException | InferenceException | BenchException e) {
-            throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
@@ -189,7 +129,7 @@ final class ServerComparisonOptions {
         int remote = workers.workers() - 1;
         RpcServers servers = lifetime.add(RpcServers.start(rpcServer, remote, workers.threads()));
         int layers =
-                BenchCommand.sizes(model).footprint().blockCount() * remote / workers.workers();
+                BenchOptions.sizes(model).footprint().blockCount() * remote / workers.workers();
         InferenceClient client =
                 startLlamaServer(
                         lifetime,
@@ -221,35 +161,5 @@ final class ServerComparisonOptions {
                         .providers((key.isEmpty() ? provider : provider.key(key)).build())
                         .policy(Policy.ONCE)
                         .build());
-    }
-
-    /** Formats the results as a table. */
-    static String table(Map<String, HttpServerBench.Result> results) {
-        List<String> headings = new ArrayList<>(List.of(""));
-        headings.addAll(results.keySet());
-        Table table = new Table(headings.toArray(String[]::new));
-        List<HttpServerBench.Result> figures = List.copyOf(results.values());
-        addRow(table, "first token, ms", figures, HttpServerBench.Result::firstTokenMillis);
-        addRow(table, "one completion, tokens/s", figures, HttpServerBench.Result::decode);
-        addRow(table, "long prompt, tokens/s", figures, HttpServerBench.Result::prefill);
-        for (int size : new TreeSet<>(figures.getFirst().crowds().keySet())) {
-            addRow(
-                    table,
-                    size + " concurrent completions, total tokens/s",
-                    figures,
-                    figure -> figure.crowds().get(size));
-        }
-        return table.toString();
-    }
-
-    private static void addRow(
-            Table table,
-            String label,
-            List<HttpServerBench.Result> figures,
-            java.util.function.ToDoubleFunction<HttpServerBench.Result> metric) {
-        List<String> cells = new ArrayList<>(List.of(label));
-        figures.forEach(result ->
-                cells.add(String.format(Locale.ROOT, "%.1f", metric.applyAsDouble(result))));
-        table.row(cells.toArray());
     }
 }

@@ -24,8 +24,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --mmproj}. */
-final class ImageBenchOptions {
+/** {@code sahkar bench --mmproj}. */
+final class ImageMode implements BenchMode {
     /** llama-server's context, which holds any one image. */
     private static final int KV_CELLS = 4096;
 
@@ -36,17 +36,24 @@ final class ImageBenchOptions {
                     "With --model and --llama-server: compare the time to the first token for an image with llama-server's, using this projector. The workers need the llama.cpp of 'sahkar llama'.")
     private @Nullable Path projector;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return projector != null;
     }
 
-    ImageBench.Result measure(
-            @Nullable Path model,
-            @Nullable Path llamaServer,
-            DemoPool.WorkerConfig workers,
-            int rounds,
-            Consumer<String> steps)
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
             throws IOException, InterruptedException {
+        ImageBench.Result result = measure(options, output::step);
+        output.print(result, table(result));
+        return ExitCode.OK;
+    }
+
+    private ImageBench.Result measure(BenchOptions options, Consumer<String> steps)
+            throws IOException, InterruptedException {
+        Path model = options.model();
+        Path llamaServer = options.peers().llamaServer();
+        DemoPool.WorkerConfig workers = options.workers();
         if (model == null || projector == null || llamaServer == null) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--mmproj requires --model and --llama-server.");
@@ -57,22 +64,22 @@ final class ImageBenchOptions {
             DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT));
             pool.serve(SahkarHome.launcher(), both, workers, workers.workers(), steps);
             pool.awaitStablePlacement();
-            List<String> options = List.of("--mmproj", projector.toString());
+            List<String> arguments = List.of("--mmproj", projector.toString());
             LlamaServer.Setup setup =
-                    new LlamaServer.Setup(llamaServer, workers.threads(), 1, KV_CELLS, options);
+                    new LlamaServer.Setup(llamaServer, workers.threads(), 1, KV_CELLS, arguments);
             LlamaServer peer = lifetime.add(LlamaServer.start(setup, model));
             String key = HostKey.read(pool.folder().resolve("coordinator")).orElse("");
             return ImageBench.run(
                     new Server("http://" + pool.address(), key, pool.modelId()),
-                    new Server(peer.url(), "", ServerComparisonOptions.ANY_MODEL),
-                    rounds,
+                    new Server(peer.url(), "", LlamaServerOptions.ANY_MODEL),
+                    options.rounds(),
                     steps);
         } catch (DemoException | BenchException | StoreException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    static String table(ImageBench.Result result) {
+    private static String table(ImageBench.Result result) {
         Table table = new Table("seconds to the first token", "pool", "llama-server", "ratio");
         table.row(
                 "an image and a question, %d tokens".formatted(result.promptTokens()),

@@ -1,5 +1,7 @@
 package coop.sahkar.deploy.lab.command;
 
+import static coop.sahkar.deploy.lab.command.BenchOptions.require;
+
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.base.process.SahkarHome;
@@ -27,13 +29,12 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
-import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options and runner of {@code sahkar bench --distance}. */
-final class DistanceBenchOptions {
+/** {@code sahkar bench --distance}. */
+final class DistanceMode implements BenchMode {
     private static final String BUNDLED_DRAFT = "models/sahkar-tiny/sahkar-tiny-draft-F16.gguf";
     private static final int EMULATED_TOKENS = 160;
     private static final int WALL_CLOCK_TOKENS = 64;
@@ -100,19 +101,6 @@ final class DistanceBenchOptions {
     private @Nullable Path recording;
 
     /**
-     * The parameters that other benchmarks have too.
-     *
-     * @param tokens the length of each completion; null for the default
-     */
-    record Workload(
-            Path model,
-            Path draftModel,
-            DemoPool.WorkerConfig workers,
-            int delayMillis,
-            @Nullable Integer tokens,
-            int prompts) {}
-
-    /**
      * The results. The component names are JSON keys.
      *
      * @param firstToken null unless the GPUs are emulated
@@ -165,8 +153,17 @@ final class DistanceBenchOptions {
         }
     }
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return enabled;
+    }
+
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
+            throws IOException, InterruptedException {
+        Report report = measure(options, output::step);
+        output.print(report, report.text());
+        return ExitCode.OK;
     }
 
     boolean emulated() {
@@ -182,15 +179,8 @@ final class DistanceBenchOptions {
                 slowStage);
     }
 
-    void validateDraftModel(boolean hasModel) {
-        require(
-                draftModelFile == null || (enabled && hasModel),
-                "--draft-model requires --model and --distance.");
-        ModelFile.requireReadable(draftModelFile);
-    }
-
     /** The bundled model comes with its own draft model. */
-    Path draftModel(boolean bundled) {
+    private Path draftModel(boolean bundled) {
         if (bundled) {
             return SahkarHome.folder().resolve(BUNDLED_DRAFT);
         }
@@ -206,7 +196,11 @@ final class DistanceBenchOptions {
     }
 
     /** Rejects invalid option combinations before anything is started. */
-    void validate(int stages, @Nullable Integer tokens, boolean hasRpc, boolean machines) {
+    void validate(BenchOptions options, boolean machines) {
+        require(
+                draftModelFile == null || (enabled && options.model() != null),
+                "--draft-model requires --model and --distance.");
+        ModelFile.requireReadable(draftModelFile);
         require(
                 enabled || (machines && emulated) || (uplink == 0 && loss == 0 && !emulated),
                 "--uplink, --loss and --emulated-gpu require --distance, or --machines with --emulated-gpu.");
@@ -231,32 +225,26 @@ final class DistanceBenchOptions {
                 !emulated || loss == 0,
                 "--emulated-gpu does not emulate TCP; measure --loss without it.");
         require(
-                !enabled || (stages >= 2 && (tokens == null || tokens <= MAX_TOKENS)),
+                !enabled || (options.stages() >= 2 && options.tokens(MAX_TOKENS) <= MAX_TOKENS),
                 "--distance takes 2 or more --stages, and up to " + MAX_TOKENS + " --tokens.");
         require(
-                !enabled || !hasRpc || !(emulated || shapesPackets()),
+                !enabled || !options.peers().enabled() || !(emulated || shapesPackets()),
                 "llama.cpp's RPC is measured only with --delay: without --uplink, --loss and --emulated-gpu.");
     }
 
-    static void require(boolean condition, String message) {
-        if (!condition) {
-            throw new CommandFailure(ExitCode.USAGE, message);
-        }
-    }
-
-    /** Runs the benchmark. */
-    Report measure(Workload workload, ServerComparisonOptions peers, Consumer<String> steps)
+    private Report measure(BenchOptions options, Consumer<String> steps)
             throws IOException, InterruptedException {
-        LinkConditions link = new LinkConditions(workload.delayMillis, uplink, loss);
+        Path draftModel = draftModel(options.model() == null);
+        LinkConditions link = new LinkConditions(options.delayMillis(), uplink, loss);
         try (ResourceScope lifetime = new ResourceScope()) {
             return emulated
-                    ? emulate(workload, link, lifetime, steps)
+                    ? emulate(options, draftModel, link, lifetime, steps)
                     : new Report(
                             false,
-                            workload.workers.workers(),
+                            options.stages(),
                             link,
                             1,
-                            runWorkers(workload, link, peers, lifetime, steps),
+                            runWorkers(options, draftModel, link, lifetime, steps),
                             null,
                             null);
         } catch (DemoException | BenchException | InferenceException | StageException e) {
@@ -265,21 +253,25 @@ final class DistanceBenchOptions {
     }
 
     private Report emulate(
-            Workload workload, LinkConditions link, ResourceScope lifetime, Consumer<String> steps)
+            BenchOptions options,
+            Path draftModel,
+            LinkConditions link,
+            ResourceScope lifetime,
+            Consumer<String> steps)
             throws IOException, StageException {
         DemoFolder folder =
                 lifetime.add(DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir"))));
         Recorder.Recording texts =
-                new Recorder(BenchCommand.library(workload.workers.llama(), folder.path()), steps)
+                new Recorder(options.library(folder.path()), steps)
                         .record(
-                                workload.model,
-                                workload.draftModel,
-                                Objects.requireNonNullElse(workload.tokens, EMULATED_TOKENS),
+                                options.trainedModel(),
+                                draftModel,
+                                options.tokens(EMULATED_TOKENS),
                                 recording);
         steps.accept("replaying");
-        int stages = workload.workers.workers();
+        int stages = options.stages();
         EmulatedBench bench =
-                new EmulatedBench(emulatedRing(stages, texts.width(), workload.delayMillis, -1));
+                new EmulatedBench(emulatedRing(stages, texts.width(), options.delayMillis(), -1));
         return new Report(
                 true,
                 stages,
@@ -291,28 +283,34 @@ final class DistanceBenchOptions {
     }
 
     private List<DistanceRow> runWorkers(
-            Workload workload,
+            BenchOptions options,
+            Path draftModel,
             LinkConditions link,
-            ServerComparisonOptions peers,
             ResourceScope lifetime,
             Consumer<String> steps)
             throws IOException, InterruptedException {
         NamespaceNetwork network = shapesPackets() ? lifetime.add(createNetwork()) : null;
         PacketShaper shaper = network == null ? null : network.shapeTraffic();
         DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT, network, Time.system()));
-        DemoPool.WorkerConfig workers = workload.workers;
+        DemoPool.WorkerConfig workers = options.workers();
         pool.serve(
                 SahkarHome.launcher(),
-                workload.model,
+                options.trainedModel(),
                 new DemoPool.WorkerConfig(
                         workers.workers(), workers.threads(), 0, shaper == null, workers.llama()),
                 workers.workers(),
                 steps);
         pool.freezePlacement();
         steps.accept("loading the draft model");
-        lifetime.add(DemoDraftModel.publish(pool, workload.draftModel));
+        lifetime.add(DemoDraftModel.publish(pool, draftModel));
         InferenceClient rpc =
-                peers.startDelayedRpc(lifetime, workload.model, workers, link.delayMillis(), steps);
+                options.peers()
+                        .startDelayedRpc(
+                                lifetime,
+                                options.trainedModel(),
+                                workers,
+                                link.delayMillis(),
+                                steps);
         if (shaper == null) {
             pool.setDelay(link.delayMillis());
         } else {
@@ -323,10 +321,10 @@ final class DistanceBenchOptions {
                         new WallClockBench(
                                 pool,
                                 shaper == null ? pool::delayedBytes : shaper::bytes,
-                                Objects.requireNonNullElse(workload.tokens, WALL_CLOCK_TOKENS)));
+                                options.tokens(WALL_CLOCK_TOKENS)));
         steps.accept("warming up");
         bench.warmUp();
-        return bench.run(workload.prompts, link.delayMillis() > 0 && loss == 0, rpc, steps);
+        return bench.run(options.rounds(), link.delayMillis() > 0 && loss == 0, rpc, steps);
     }
 
     private static NamespaceNetwork createNetwork() throws IOException {

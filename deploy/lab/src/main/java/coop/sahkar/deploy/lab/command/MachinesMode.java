@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.lab.command;
 
-import static coop.sahkar.deploy.lab.command.DistanceBenchOptions.require;
+import static coop.sahkar.deploy.lab.command.BenchOptions.require;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -22,8 +22,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options and runner of {@code sahkar bench --machines}. */
-final class MachinesBenchOptions {
+/** {@code sahkar bench --machines}. */
+final class MachinesMode implements BenchMode {
     private static final int EMULATED_WIDTH = 2048;
     private static final int MAX_EMULATED_PROMPT = 32_000;
     private static final int MAX_EMULATED_TOKENS = 2_048;
@@ -41,21 +41,42 @@ final class MachinesBenchOptions {
                     "With --machines and --emulated-gpu: the stage, from 1, that is five times slower.")
     private @Nullable Integer slowStage;
 
-    boolean enabled() {
+    /** Has the options of emulated GPUs. */
+    private final DistanceMode gpus;
+
+    MachinesMode(DistanceMode gpus) {
+        this.gpus = gpus;
+    }
+
+    @Override
+    public boolean selected() {
         return enabled;
     }
 
-    void validate(int stages, boolean emulated) {
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
+            throws IOException, InterruptedException {
+        List<Scaling> results = gpus.emulated() ? emulate(options) : measure(options, output::step);
+        output.print(results, table(results, gpus.emulated()));
+        return ExitCode.OK;
+    }
+
+    void validate(int stages) {
         require(
-                slowStage == null || (enabled && emulated),
+                slowStage == null || (enabled && gpus.emulated()),
                 "--slow-stage requires --machines and --emulated-gpu.");
         require(
                 slowStage == null || (slowStage >= 1 && slowStage <= stages),
                 "--slow-stage takes a number from 1 to " + stages + ".");
     }
 
-    List<Scaling> emulate(
-            DistanceBenchOptions gpus, int stages, int delayMillis, Scaling.Workload workload) {
+    private static Scaling.Workload workload(BenchOptions options) {
+        return options.workload(BenchOptions.PROMPT_TOKENS, BenchOptions.TOKENS / 2);
+    }
+
+    private List<Scaling> emulate(BenchOptions options) {
+        int stages = options.stages();
+        Scaling.Workload workload = workload(options);
         require(
                 stages > 1
                         && workload.sessions() <= ModelFootprint.MAX_SEQUENCES
@@ -70,25 +91,18 @@ final class MachinesBenchOptions {
                         gpus.emulatedRing(
                                 stages,
                                 EMULATED_WIDTH,
-                                delayMillis,
+                                options.delayMillis(),
                                 slowStage == null ? -1 : slowStage - 1),
                         workload)
                 .run();
     }
 
-    /**
-     * Runs the benchmark on pinned cores.
-     *
-     * @param threads the cores of each machine; null to divide all
-     */
-    static List<Scaling> measure(
-            @Nullable Path model,
-            DemoPool.WorkerConfig workers,
-            @Nullable Integer threads,
-            ServerComparisonOptions peers,
-            Scaling.Workload workload,
-            Consumer<String> steps)
+    /** Runs the benchmark on pinned cores; without --threads, the machines divide all cores. */
+    private static List<Scaling> measure(BenchOptions options, Consumer<String> steps)
             throws IOException, InterruptedException {
+        Path model = options.model();
+        DemoPool.WorkerConfig workers = options.workers();
+        LlamaServerOptions peers = options.peers();
         Path llamaServer = peers.llamaServer();
         if (model == null || llamaServer == null) {
             throw new CommandFailure(
@@ -98,7 +112,7 @@ final class MachinesBenchOptions {
         require(!workers.delayable(), "--machines takes --delay only with --emulated-gpu.");
         try {
             PinnedCores cores = PinnedCores.read();
-            int each = threads == null ? Math.max(1, cores.count() / workers.workers()) : threads;
+            int each = options.threads(Math.max(1, cores.count() / workers.workers()));
             require(
                     (long) each * workers.workers() <= cores.count(),
                     "%d machines need %d cores, and this one has %d. Lower --stages or --threads, or add --emulated-gpu."
@@ -109,18 +123,19 @@ final class MachinesBenchOptions {
             MachinesBench.Setup setup =
                     new MachinesBench.Setup(
                             model,
-                            BenchCommand.sizes(model).footprint().blockCount(),
+                            BenchOptions.sizes(model).footprint().blockCount(),
                             new DemoPool.WorkerConfig(
                                     workers.workers(), each, 0, false, workers.llama()),
                             llamaServer,
                             peers.rpcServer());
-            return new MachinesBench(setup, cores, workload, steps).run(SahkarHome.launcher());
+            return new MachinesBench(setup, cores, workload(options), steps)
+                    .run(SahkarHome.launcher());
         } catch (DemoException | BenchException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    static String table(List<Scaling> results, boolean emulated) {
+    private static String table(List<Scaling> results, boolean emulated) {
         Table table =
                 new Table(
                         emulated ? "EMULATED GPUs" : "",

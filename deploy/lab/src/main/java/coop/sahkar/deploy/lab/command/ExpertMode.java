@@ -12,34 +12,42 @@ import coop.sahkar.deploy.server.demo.DemoException;
 import coop.sahkar.deploy.server.demo.DemoPool;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.worker.agent.config.ExpertLayout;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Consumer;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --expert-layouts}. */
-final class ExpertBenchOptions {
+/** {@code sahkar bench --expert-layouts}. */
+final class ExpertMode implements BenchMode {
     @Option(
             names = "--expert-layouts",
             description =
                     "Compare the two values of a worker's --expert-layout on this machine's GPU instead, one after the other. --model is a mixture of experts that is too large for the GPU.")
     private boolean enabled;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return enabled;
     }
 
+    @Override
+    public int run(BenchOptions options, BenchOutput output)
+            throws IOException, InterruptedException {
+        Map<String, HttpServerBench.Result> results = measure(options, output::step);
+        output.print(results, ServerComparisonMode.table(results));
+        return ExitCode.OK;
+    }
+
     /** Returns the results by layout. */
-    static Map<String, HttpServerBench.Result> measure(
-            @Nullable Path model,
-            DemoPool.WorkerConfig worker,
-            Workload workload,
-            Consumer<String> steps)
-            throws InterruptedException {
+    private static Map<String, HttpServerBench.Result> measure(
+            BenchOptions options, Consumer<String> steps) throws InterruptedException {
+        Path model = options.model();
+        DemoPool.WorkerConfig worker = options.singleWorker();
+        Workload workload = options.workload(BenchOptions.PROMPT_TOKENS, BenchOptions.TOKENS);
         if (model == null) {
             throw new CommandFailure(ExitCode.USAGE, "--expert-layouts requires --model.");
         }
@@ -55,7 +63,7 @@ final class ExpertBenchOptions {
                 steps.accept(name + ": " + plan(pool, layout));
                 HttpServerBench bench =
                         new HttpServerBench(workload.promptTokens(), workload.tokens());
-                bench.add(name, ServerComparisonOptions.client(lifetime, pool), pool.modelId());
+                bench.add(name, LlamaServerOptions.client(lifetime, pool), pool.modelId());
                 results.putAll(bench.run(workload.concurrencies(), workload.rounds(), steps));
                 var _ = plan(pool, layout); // the GPU may have failed meanwhile
             } catch (DemoException | InferenceException | BenchException e) {

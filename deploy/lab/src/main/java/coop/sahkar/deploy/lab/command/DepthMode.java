@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.lab.command;
 
-import static coop.sahkar.deploy.lab.command.DistanceBenchOptions.require;
+import static coop.sahkar.deploy.lab.command.BenchOptions.require;
 
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
@@ -21,8 +21,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The option and runner of {@code sahkar bench --depth}. */
-final class DepthBenchOptions {
+/** {@code sahkar bench --depth}. */
+final class DepthMode implements BenchMode {
     private static final int MAX_DEPTH = 131_072;
 
     @Option(
@@ -32,8 +32,16 @@ final class DepthBenchOptions {
                     "Measure the CPU after this many tokens of context instead: each batch width, with an F16 and an 8-bit KV cache, and without flash attention.")
     private @Nullable Integer depth;
 
-    boolean enabled() {
+    @Override
+    public boolean selected() {
         return depth != null;
+    }
+
+    @Override
+    public int run(BenchOptions options, BenchOutput output) throws IOException {
+        Map<String, Map<Integer, Double>> speeds = measure(options, output::step);
+        output.print(speeds, table(speeds));
+        return ExitCode.OK;
     }
 
     void validate() {
@@ -43,22 +51,23 @@ final class DepthBenchOptions {
     }
 
     /** Returns the tokens per second by setting and by batch width. */
-    Map<String, Map<Integer, Double>> measure(
-            Path model, @Nullable Path llama, int threads, int rounds, Consumer<String> steps)
+    private Map<String, Map<Integer, Double>> measure(BenchOptions options, Consumer<String> steps)
             throws IOException {
+        Path model = options.trainedModel();
         int tokens = Objects.requireNonNull(depth);
 
         try (DemoFolder folder = DemoFolder.create(Path.of(System.getProperty("java.io.tmpdir")))) {
-            LlamaLibrary library = BenchCommand.library(llama, folder.path());
+            LlamaLibrary library = options.library(folder.path());
             Map<String, KvType> caches = new LinkedHashMap<>();
             if (library.hasFlashAttention()) {
                 caches.put("F16 cache", KvType.F16);
-                if (BenchCommand.sizes(model).footprint().profile().quantizableKv()) {
+                if (BenchOptions.sizes(model).footprint().profile().quantizableKv()) {
                     caches.put("8-bit cache", KvType.Q8_0);
                 }
             }
             caches.put("F16, no flash attention", KvType.F16_NO_FLASH);
-            DepthBench bench = new DepthBench(library, model, threads, tokens, rounds);
+            DepthBench bench =
+                    new DepthBench(library, model, options.threads(), tokens, options.rounds());
             Map<String, Map<Integer, Double>> speeds = new LinkedHashMap<>();
             for (Map.Entry<String, KvType> cache : caches.entrySet()) {
                 steps.accept("%s: computing %d tokens".formatted(cache.getKey(), tokens));
@@ -70,7 +79,7 @@ final class DepthBenchOptions {
         }
     }
 
-    static String table(Map<String, Map<Integer, Double>> speeds) {
+    private static String table(Map<String, Map<Integer, Double>> speeds) {
         Table table =
                 new Table(
                         Stream.concat(
