@@ -24,12 +24,9 @@ public final class SystemInfo {
 
     /** A process's resident set size in bytes; 0 if unknown. */
     public static long residentBytes(long pid) {
-        return procStatusBytes(pid, "VmRSS");
-    }
-
-    /** A process's peak resident set size in bytes; 0 if unknown. */
-    public static long peakResidentBytes(long pid) {
-        return procStatusBytes(pid, "VmHWM");
+        return readField(Path.of("/proc", Long.toString(pid), "status"), "VmRSS")
+                .map(value -> Long.parseLong(value.replaceAll("\\D", "")) * 1024)
+                .orElse(0L);
     }
 
     /** The CPU time that a process has used, in nanoseconds; 0 if unknown. */
@@ -37,12 +34,6 @@ public final class SystemInfo {
         return ProcessHandle.of(pid)
                 .flatMap(process -> process.info().totalCpuDuration())
                 .map(Duration::toNanos)
-                .orElse(0L);
-    }
-
-    private static long procStatusBytes(long pid, String key) {
-        return readField(Path.of("/proc", Long.toString(pid), "status"), key)
-                .map(value -> Long.parseLong(value.replaceAll("\\D", "")) * 1024)
                 .orElse(0L);
     }
 
