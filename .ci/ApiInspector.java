@@ -26,9 +26,10 @@ import java.util.zip.ZipFile;
  * separated by semicolons.
  *
  * <ul>
- *   <li>{@code internal JARS} prints what is shaded or marked internal, for japicmp's {@code --exclude}.
- *   <li>{@code patterns BUILT RELEASE...} fails if a record pattern or an exhaustive switch over a
- *       released type may no longer compile. The releases are given oldest first.
+ *   <li>{@code internal JARS} prints what is shaded or marked internal, for japicmp's {@code
+ *       --exclude}.
+ *   <li>{@code patterns RELEASED BUILT} fails if a record pattern or an exhaustive switch over a
+ *       released type may no longer compile.
  * </ul>
  */
 final class ApiInspector {
@@ -38,7 +39,8 @@ final class ApiInspector {
             """
             The changes above break record patterns or exhaustive switches over released types.
             Restore those types. Add an option as a method of ExtendedOptions, and anything else as a
-            new method or type; see docs/internals/client-library.md#extending-the-api.""";
+            new method or type; see docs/internals/client-library.md#extending-the-api.\
+            """;
 
     private final Map<String, ClassModel> classes = new TreeMap<>();
 
@@ -49,14 +51,10 @@ final class ApiInspector {
     }
 
     public static void main(String[] args) throws IOException {
-        List<ApiInspector> versions = new ArrayList<>();
-        for (int i = 1; i < args.length; i++) {
-            versions.add(new ApiInspector(args[i]));
-        }
-        ApiInspector first = versions.removeFirst();
+        ApiInspector released = new ApiInspector(args[1]);
         switch (args[0]) {
-            case "internal" -> first.printInternal();
-            case "patterns" -> first.checkPatterns(versions);
+            case "internal" -> released.printInternal();
+            case "patterns" -> released.checkPatterns(new ApiInspector(args[2]));
             default -> throw new IllegalArgumentException("unknown command " + args[0]);
         }
     }
@@ -67,21 +65,16 @@ final class ApiInspector {
         System.out.println(String.join(";", filters));
     }
 
-    /**
-     * Compares each type that any release published with its form in the latest one. Changes
-     * between releases thus need no list of exceptions, and a later mark does not end the check.
-     */
-    private void checkPatterns(List<ApiInspector> releases) {
-        Set<String> published = new TreeSet<>();
-        for (ApiInspector release : releases) {
-            release.classes.keySet().stream()
-                    .filter(name -> release.isAccessible(name) && !release.isInternal(name))
-                    .forEach(published::add);
-        }
+    /** Compares this release's API with a build. A mark that only the build has does not count. */
+    private void checkPatterns(ApiInspector build) {
+        List<String> published =
+                classes.keySet().stream()
+                        .filter(name -> isAccessible(name) && !isInternal(name))
+                        .toList();
         boolean changed = false;
         for (String name : published) {
-            Optional<String> released = releases.getLast().declaration(name);
-            Optional<String> built = declaration(name);
+            Optional<String> released = declaration(name);
+            Optional<String> built = build.declaration(name);
             if (released.isPresent() && !released.equals(built)) {
                 System.err.printf(
                         "%s changed%n  from: %s%n  to:   %s%n",

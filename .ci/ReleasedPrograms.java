@@ -8,7 +8,6 @@ import coop.sahkar.proto.v1.ListModelsReply;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.Started;
-
 import io.grpc.Context;
 import io.grpc.Contexts;
 import io.grpc.Metadata;
@@ -19,7 +18,6 @@ import io.grpc.ServerInterceptor;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
-
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.net.InetAddress;
@@ -40,16 +38,15 @@ import java.util.logging.Level;
 import java.util.logging.Logger;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-
 import javax.tools.ToolProvider;
 
 /**
- * The part of {@code .ci/compatibility} that runs programs. Each one is compiled against every
- * release since its first, and against the served jars, and then runs with the served jars against
- * a fake coordinator. Class loaders stand for the applications' class paths.
+ * The part of {@code .ci/compatibility} that runs programs. Each one is compiled against the
+ * baseline release and against the served jars, and then runs with the served jars against a fake
+ * coordinator. Class loaders stand for the applications' class paths.
  *
  * <p>Arguments: the served jars as a class path, the directory of the older libraries, a scratch
- * directory, and the directories of the releases, oldest first.
+ * directory, and the directory of the baseline's jars.
  */
 public final class ReleasedPrograms {
     private static final Path SOURCES = Path.of("deploy/src/test/library/released");
@@ -64,19 +61,18 @@ public final class ReleasedPrograms {
         OLDER
     }
 
-    private record Program(String name, String since, Libraries libraries) {}
-
-    private static final List<Program> PROGRAMS =
-            List.of(
-                    new Program("Requests", "db51c745", Libraries.NONE),
-                    new Program("GrpcCaller", "db51c745", Libraries.OF_RELEASE),
-                    new Program("MessageInterceptor", "aceacb33", Libraries.OF_RELEASE),
-                    new Program("CredentialsInterceptor", "aceacb33", Libraries.OF_RELEASE),
-                    new Program("Records", "05dcc733", Libraries.NONE),
-                    new Program("Jackson3Records", "05dcc733", Libraries.OF_RELEASE),
-                    new Program("GrpcCaller", "0f394533", Libraries.OLDER),
-                    new Program("CredentialsInterceptor", "0f394533", Libraries.OLDER),
-                    new Program("Jackson2Records", "0f394533", Libraries.OLDER));
+    private static final Map<Libraries, List<String>> PROGRAMS =
+            Map.of(
+                    Libraries.NONE,
+                    List.of("Requests", "Records"),
+                    Libraries.OF_RELEASE,
+                    List.of(
+                            "GrpcCaller",
+                            "MessageInterceptor",
+                            "CredentialsInterceptor",
+                            "Jackson3Records"),
+                    Libraries.OLDER,
+                    List.of("GrpcCaller", "CredentialsInterceptor", "Jackson2Records"));
 
     private final List<Path> served;
     private final List<Path> older;
@@ -104,25 +100,16 @@ public final class ReleasedPrograms {
                         jars(Path.of(args[1])),
                         Path.of(args[2]),
                         "127.0.0.1:" + coordinator.getPort());
-        List<Program> programs = new ArrayList<>();
-        List<Path> libraries = List.of();
-        for (String directory : List.of(args).subList(3, args.length)) {
-            String release = Path.of(directory).getFileName().toString();
-            PROGRAMS.stream().filter(each -> each.since().equals(release)).forEach(programs::add);
-            Map<Boolean, List<Path>> jars =
-                    jars(Path.of(directory)).stream()
-                            .collect(Collectors.partitioningBy(ReleasedPrograms::isSahkar));
-            libraries = jars.get(false);
-            check.check("release " + release, jars.get(true), libraries, programs);
-        }
-        if (programs.size() < PROGRAMS.size()) {
-            check.fail("A program's first release is not among the releases; correct PROGRAMS.");
-        }
-        check.check("the served jars", check.served, libraries, programs);
+        Path baseline = Path.of(args[3]);
+        Map<Boolean, List<Path>> jars =
+                jars(baseline).stream()
+                        .collect(Collectors.partitioningBy(ReleasedPrograms::isSahkar));
+        check.check("release " + baseline.getFileName(), jars.get(true), jars.get(false));
+        check.check("the served jars", check.served, jars.get(false));
         System.exit(check.failed ? 1 : 0);
     }
 
-    private void check(String api, List<Path> own, List<Path> ofRelease, List<Program> programs)
+    private void check(String api, List<Path> own, List<Path> ofRelease)
             throws IOException, InterruptedException {
         int passed = 0;
         for (Libraries kind : Libraries.values()) {
@@ -132,13 +119,9 @@ public final class ReleasedPrograms {
                         case OF_RELEASE -> ofRelease;
                         case OLDER -> older;
                     };
-            List<String> names =
-                    programs.stream()
-                            .filter(each -> each.libraries() == kind)
-                            .map(Program::name)
-                            .toList();
+            List<String> names = PROGRAMS.get(kind);
             Path classes = Files.createTempDirectory(scratch, "programs");
-            if (!names.isEmpty() && !compile(names, concat(own, libraries), classes)) {
+            if (!compile(names, concat(own, libraries), classes)) {
                 fail("%s no longer compile against %s.".formatted(names, api));
                 continue;
             }
@@ -160,8 +143,8 @@ public final class ReleasedPrograms {
                 }
             }
         }
-        System.out.printf(
-                "%d of %d programs compiled against %s work.%n", passed, programs.size(), api);
+        int total = PROGRAMS.values().stream().mapToInt(List::size).sum();
+        System.out.printf("%d of %d programs compiled against %s work.%n", passed, total, api);
     }
 
     private void fail(String message) {

@@ -8,5 +8,7 @@ index_sources() {
     git ls-files -z --others --exclude-standard | git -c core.safecrlf=false update-index --add --info-only -z --stdin
 }
 
-# Whether the releases can be built here: a source export or a shallow clone lacks the first one's commit.
-has_history() { git cat-file -e 'db51c745^{commit}' 2>/dev/null; }
+# Whether the baseline release can be built here: a source export or a shallow clone lacks its commit.
+has_history() {
+    git cat-file -e "$(cat "${BASH_SOURCE[0]%/*}/../deploy/src/test/released/baseline")^{commit}" 2>/dev/null
+}

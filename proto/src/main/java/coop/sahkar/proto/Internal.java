@@ -11,8 +11,8 @@ import java.lang.annotation.Target;
  * use it: it may change or disappear in any release.
  *
  * <p>On a type, the mark covers its members and nested types. On a package, it covers that
- * package's types, but not its subpackages. Whatever a release published without this mark stays
- * compatible with that release.
+ * package's types, but not its subpackages. Whatever release 0.4.0 or a later one published without
+ * this mark stays compatible with that release.
  */
 @Documented
 @Retention(RetentionPolicy.CLASS)

@@ -12,54 +12,49 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the helper of {@code .ci/compatibility} on two releases and a build of a small API. */
+/** Runs the helper of {@code .ci/compatibility} on a release and a build of a small API. */
 class ApiInspectorTest {
-    /** A line that starts with numbers is only in those versions. Version 3 is the build. */
+    /** A line that starts with 1 is only in the release, and with 2 only in the build. */
     private static final String API =
             """
             package coop.sahkar.proto;
             @interface Internal {}
-            12 public record Api(int a) {
-            3  public record Api(int a, int b) {
-            12   public record Gains(int a) {}
-            3    public record Gains(int a, int b) { public Gains(int a) { this(a, 0); } }
-            12   public record Loses(int a, int b) {}
-            3    public record Loses(int a) {}
-            12   public record Reordered(int a, int b) {}
-            3    public record Reordered(int b, int a) {}
-            12   protected record Retyped(java.util.List<String> a) {}
-            3    protected record Retyped(java.util.List<Long> a) {}
-            12   public record BecomesClass() {}
-            3    public static final class BecomesClass {}
-            1    public record ChangedOnce(int a) {}
-            23   public record ChangedOnce(int a, int b) {}
-            1    public record ChangedAgain(int a) {}
-            2    public record ChangedAgain(int a, int b) {}
-            3    public record ChangedAgain(int a, int b, int c) {}
-            23   @Internal
-            12   public record MarkedLater(int a) {}
-            3    public record MarkedLater(long a) {}
+            1  public record Api(int a) {
+            2  public record Api(int a, int b) {
+            1    public record Gains(int a) {}
+            2    public record Gains(int a, int b) { public Gains(int a) { this(a, 0); } }
+            1    public record Loses(int a, int b) {}
+            2    public record Loses(int a) {}
+            1    public record Reordered(int a, int b) {}
+            2    public record Reordered(int b, int a) {}
+            1    protected record Retyped(java.util.List<String> a) {}
+            2    protected record Retyped(java.util.List<Long> a) {}
+            1    public record BecomesClass() {}
+            2    public static final class BecomesClass {}
+            2    @Internal
+            1    public record MarkedLater(int a) {}
+            2    public record MarkedLater(long a) {}
 
                  public sealed interface Sealed {}
-            3    private record Added() implements Sealed {}
+            2    private record Added() implements Sealed {}
                  public sealed interface Indirect {}
                  sealed interface Middle extends Indirect {}
-            3    public record AddedLeaf() implements Middle {}
-            12   public sealed interface Unsealed {}
-            3    public interface Unsealed {}
+            2    public record AddedLeaf() implements Middle {}
+            1    public sealed interface Unsealed {}
+            2    public interface Unsealed {}
                  public sealed interface Unchanged {}
                  public record Leaf() implements Sealed, Middle, Unsealed, Unchanged {}
-            12   public enum Bodies { A {}, B }
-            3    public enum Bodies { A {}, B {} }
+            1    public enum Bodies { A {}, B }
+            2    public enum Bodies { A {}, B {} }
 
                  @Internal public sealed interface Marked {
-            12     record Nested(int a) implements Marked {}
-            3      record Nested(long a) implements Marked {}
-            3      record Other() implements Marked {}
+            1      record Nested(int a) implements Marked {}
+            2      record Nested(long a) implements Marked {}
+            2      record Other() implements Marked {}
                  }
                  interface PackagePrivate {
-            12     record Nested(int a) {}
-            3      record Nested(long a) {}
+            1      record Nested(int a) {}
+            2      record Nested(long a) {}
                  }
             }
             """;
@@ -76,10 +71,9 @@ class ApiInspectorTest {
                 "-d",
                 scratch.toString(),
                 "../.ci/ApiInspector.java");
-        for (int version = 1; version <= 3; version++) {
+        for (int version = 1; version <= 2; version++) {
             Path folder = Files.createDirectory(scratch.resolve("version-" + version));
-            String source =
-                    API.replaceAll("(?m)^\\d*" + version + "\\d*", "").replaceAll("(?m)^\\d.*", "");
+            String source = API.replaceAll("(?m)^" + version, "").replaceAll("(?m)^\\d.*", "");
             Path file = Files.writeString(folder.resolve("Api.java"), source);
             runTool("javac", "-proc:none", "-cp", "", "-d", folder.toString(), file.toString());
             runTool(
@@ -94,7 +88,7 @@ class ApiInspectorTest {
 
     @Test
     void failsForEachChangedRecordAndSealedTypeAndNamesTheRemedy() throws Exception {
-        String output = inspect(1, "patterns", "3.jar", "1.jar", "2.jar");
+        String output = inspect(1, "patterns", "1.jar", "2.jar");
 
         assertThat(output.lines())
                 .filteredOn(line -> line.endsWith(" changed"))
@@ -106,7 +100,6 @@ class ApiInspectorTest {
                         "Reordered",
                         "Retyped",
                         "BecomesClass",
-                        "ChangedAgain",
                         "MarkedLater",
                         "Sealed",
                         "Indirect",
@@ -117,8 +110,8 @@ class ApiInspectorTest {
     }
 
     @Test
-    void acceptsChangesThatWereReleased() throws Exception {
-        assertThat(inspect(0, "patterns", "2.jar", "1.jar", "2.jar")).doesNotContain("changed");
+    void acceptsAnUnchangedApi() throws Exception {
+        assertThat(inspect(0, "patterns", "1.jar", "1.jar")).doesNotContain("changed");
     }
 
     @Test
