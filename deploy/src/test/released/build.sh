@@ -1,9 +1,9 @@
 #!/bin/sh
-# Builds the released version that tests run beside this one, from the repository's own history, and prints where it is.
+# Builds the baseline release, or the commit in SAHKAR_RELEASE, from the Git history, and prints its directory.
 # It takes minutes, once: the build is kept outside the repository.
 set -eu
-released=${SAHKAR_RELEASE:-0f394533} # 0.3.0, the previous release; 05dcc733, 1cac1d01, aceacb33, d59bd1be and db51c745 are the ones before
 top=$(cd "$(dirname "$0")/../../../.." && pwd)
+released=${SAHKAR_RELEASE:-$(cat "$top/deploy/src/test/released/baseline")}
 kept=${1:-${XDG_CACHE_HOME:-$HOME/.cache}/sahkar/released/$released}
 built=$kept/deploy/target/sahkar
 if ! [ -f "$built/.built" ]; then # the last thing that a build makes

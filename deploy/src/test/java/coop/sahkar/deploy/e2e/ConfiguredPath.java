@@ -8,7 +8,7 @@ import java.nio.file.Path;
 final class ConfiguredPath {
     private ConfiguredPath() {}
 
-    /** Returns the distribution of an earlier release, or skips the test. */
+    /** Returns the distribution of the baseline release, or skips the test. */
     static Path releasedOrSkip(String untested) {
         return orSkip(
                 "sahkar.test.released",

@@ -17,8 +17,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Upgrades an open pool of a released version, whose only worker is a guest's. Afterwards it serves
- * members only if they consent.
+ * Upgrades an open pool of the baseline release, whose only worker is a guest's. It serves members
+ * only if they consent, both before and afterwards.
  */
 @SystemStage
 class GuestUpgradeIT {
@@ -50,11 +50,12 @@ class GuestUpgradeIT {
             signUp(before);
             try (Node oldWorker = startWorker(released)) {
                 succeed(HOST, "publish", Distribution.bundledModel().toString());
-                String text = awaitResponse(MEMBER);
+                String text = awaitResponse(GUEST);
+                assertThat(chat(MEMBER).err()).contains("@anyone");
 
                 stop(before);
                 try (Node after = start(current, HOST, "coordinator")) {
-                    PublicPool.awaitOutput(after, "the upgrade set guests.need_consent=on");
+                    PublicPool.awaitOutput(after, "the upgrade set pool.default_answer_tokens=0");
                     assertThat(awaitResponse(GUEST)).isEqualTo(text);
                     assertThat(chat(MEMBER).err()).contains("@anyone");
 

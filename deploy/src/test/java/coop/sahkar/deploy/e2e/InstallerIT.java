@@ -245,7 +245,7 @@ class InstallerIT {
 
     /** The coordinator is upgraded first; {@link RollingUpgradeIT} sends requests during that. */
     @Test
-    void donorsUpgradeFromAReleasedVersionAndNoRequestFails() throws Exception {
+    void donorsUpgradeFromTheBaselineAndNoRequestFails() throws Exception {
         Path released = ConfiguredPath.releasedOrSkip("'sahkar upgrade' in a serving pool");
         founderLauncher = released.resolve("bin/sahkar");
         String line = startPool(Pool.LOOPBACK);

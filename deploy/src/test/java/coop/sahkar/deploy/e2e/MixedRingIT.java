@@ -6,7 +6,6 @@ import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.model.architecture.Architecture;
 import coop.sahkar.model.gguf.ProgressListener;
 import coop.sahkar.model.gguf.TensorType;
-import coop.sahkar.model.synthetic.Ling3Model;
 import coop.sahkar.model.synthetic.RandomModel;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -23,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Upgrades workers of a released version one at a time, after the publisher has left a pool that
+ * Upgrades workers of the baseline release one at a time, after the publisher has left a pool that
  * keeps no copies. They must serve from the shards that they have stored.
  */
 @SystemStage
@@ -46,7 +45,9 @@ class MixedRingIT {
 
     @Test
     void releasedAndNewWorkersAnswerWithoutADownload() throws Exception {
-        Distribution released = released();
+        Distribution released =
+                new Distribution(scratch)
+                        .of(ConfiguredPath.releasedOrSkip("a ring with released workers"));
         try (TestPool pool = TestPool.withEmbeddedCoordinator(scratch).withDonorCopy()) {
             for (String worker : RING.workers()) {
                 pool.startWorkerOf(released, worker);
@@ -74,50 +75,6 @@ class MixedRingIT {
             }
             assertThat(shards()).isEqualTo(shards);
         }
-    }
-
-    /** The released version runs Ling 3 only whole, as an untested architecture. */
-    @Test
-    void anArchitectureThatGetsARowKeepsItsShardAndIsSplitOnlyOnNewWorkers() throws Exception {
-        Distribution released = released();
-        Path file = Ling3Model.FLASH.header().write(TensorType.Q8_0, scratch.resolve("ling.gguf"));
-        try (TestPool pool =
-                TestPool.withoutCopies(scratch, new Distribution(scratch)).withDonorCopy()) {
-            pool.startWorkerOf(released, "first");
-            pool.awaitPresent(1);
-            Distribution.Run published =
-                    released.run(
-                            "publish",
-                            file.toString(),
-                            "--name",
-                            "whole",
-                            "--coordinator",
-                            pool.address());
-            assertThat(published.exitCode()).as(published.err()).isZero();
-            pool.awaitServed(pool.client().models().getFirst().id());
-            String expected = answer(pool);
-            Map<Path, FileTime> shards = shards();
-            assertThat(shards).hasSize(1);
-
-            restart(pool, "first", () -> pool.startWorker("first"));
-            pool.awaitServed();
-            assertThat(answer(pool)).isEqualTo(expected);
-            assertThat(shards()).isEqualTo(shards);
-
-            pool.withdraw(pool.model());
-            pool.startWorker("second");
-            pool.startWorkerOf(released, "released");
-            pool.awaitPresent(3);
-            pool.publish(file, 2);
-            assertThat(answer(pool)).isNotEmpty();
-            assertThat(pool.chain()).containsOnly("first", "second");
-            assertThat(pool.node("released").output()).doesNotContain("is refused");
-        }
-    }
-
-    private Distribution released() {
-        return new Distribution(scratch)
-                .of(ConfiguredPath.releasedOrSkip("a ring with released workers"));
     }
 
     private static String answer(TestPool pool) {

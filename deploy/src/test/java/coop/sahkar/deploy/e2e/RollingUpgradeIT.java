@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
@@ -34,63 +35,66 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Upgrades three machines from a released version one at a time while clients send requests, and
- * reports what the clients saw.
+ * Upgrades three machines from the baseline release one at a time while clients send requests, and
+ * reports what the clients saw. On the way, the pool has a new coordinator with only old workers,
+ * and an old coordinator with only new workers.
  */
 @SystemStage
 class RollingUpgradeIT {
     private static final String OUTPUT_LIMIT = "pool.default_answer_tokens=";
+    private static final int BASELINE_LEVEL = FeatureLevel.DONORS;
     private static final int STAGES = 2;
     private static final Pattern KEY = Pattern.compile("sk-sahkar-\\w+");
 
     @TempDir private Path scratch = Path.of("");
 
     private final List<Machine> machines = new ArrayList<>();
+    private int published;
 
-    /** A coordinator and a worker, both of one build. */
+    /** A coordinator and a worker. */
     private final class Machine {
         final String id;
         final String gateway;
         private final String raftAddress;
         private final ManagedChannel channel;
-        private Distribution sahkar;
         private @Nullable Node coordinator;
         private @Nullable Node worker;
 
-        Machine(String id, Distribution sahkar) throws IOException {
+        Machine(String id) throws IOException {
             this.id = id;
-            this.sahkar = sahkar;
             this.gateway = "127.0.0.1:" + FreePort.pick("127.0.0.1");
             this.raftAddress = "127.0.0.1:" + FreePort.pick("127.0.0.1");
             this.channel = TestPool.open(gateway);
         }
 
-        void startCoordinator(String... first) throws IOException {
+        void startCoordinator(Distribution build, String... first) throws IOException {
             List<String> arguments = new ArrayList<>(List.of("coordinator"));
             arguments.addAll(List.of(first));
             arguments.addAll(
                     List.of("--id", id, "--listen", gateway, "--raft-listen", raftAddress));
-            coordinator = start("coordinator", arguments);
+            coordinator = start(build, "coordinator", arguments);
             await(id + " knows a leader")
                     .ignoreExceptions()
                     .until(() -> !group().getLeaderId().isEmpty());
         }
 
-        void startWorker() throws IOException {
+        void startWorker(Distribution build) throws IOException {
             List<String> arguments = new ArrayList<>(List.of("worker", "--id", id));
             arguments.addAll(List.of("--threads", "1", "--memory", "2G"));
             arguments.addAll(List.of("--coordinator", String.join(",", gateways())));
             arguments.addAll(List.of("--speed", "1000000000"));
-            worker = start("worker", arguments);
+            worker = start(build, "worker", arguments);
         }
 
-        private Node start(String what, List<String> arguments) throws IOException {
+        private Node start(Distribution build, String what, List<String> arguments)
+                throws IOException {
             List<String> all = new ArrayList<>(arguments);
             all.addAll(List.of("--exit-with-parent", "--data", scratch.resolve(id).toString()));
-            return Node.start(sahkar.command(all), id + "-" + what, scratch);
+            return Node.start(build.command(all), id + "-" + what, scratch);
         }
 
         GroupReply group() {
@@ -110,15 +114,19 @@ class RollingUpgradeIT {
         }
 
         /**
-         * Upgrades as an operator would: stops both processes with SIGTERM, and starts those of the
-         * new build.
+         * Stops both processes with SIGTERM, as an operator would, and starts those of these
+         * builds.
          */
-        void upgrade(Distribution next) throws Exception {
+        void restart(Distribution coordinatorBuild, Distribution workerBuild) throws Exception {
             stop(worker);
             stop(coordinator);
-            sahkar = next;
-            startCoordinator();
-            startWorker();
+            startCoordinator(coordinatorBuild);
+            startWorker(workerBuild);
+        }
+
+        void restartWorker(Distribution build) throws Exception {
+            stop(worker);
+            startWorker(build);
         }
 
         private static void stop(@Nullable Node node) throws Exception {
@@ -149,10 +157,13 @@ class RollingUpgradeIT {
         Distribution released =
                 current.of(ConfiguredPath.releasedOrSkip("the rolling upgrade of a serving pool"));
         startPool(released);
-        int level = machines.getFirst().group().getLevel();
-        assertThat(level).isLessThanOrEqualTo(FeatureLevel.SUPPORTED);
+        assertThat(machines.getFirst().group().getLevel()).isEqualTo(BASELINE_LEVEL);
         try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
-            String model = publish(client);
+            String model = publish(client, publishOptions());
+            FeatureRequests features =
+                    new FeatureRequests(
+                            publish(client, FeatureRequests.withReasoning(publishOptions())));
+            features.recordBaseline(machines.getFirst().gateway);
             String key = find(KEY, run("keys", "create", "--account", "asha"));
             run("policy", "set", "tiers.member.requests_per_minute=7777");
             List<String> policy =
@@ -160,14 +171,24 @@ class RollingUpgradeIT {
             try (AvailabilityMonitor timeline =
                     new AvailabilityMonitor(client, Questions.steady(model))) {
                 var _ = timeline.awaitNextCompletion();
-                for (Machine machine : machines) {
-                    assertThat(machine.group().getLevel()).isEqualTo(level);
-                    timeline.recordEvent(machine.id + " is upgraded");
-                    machine.upgrade(current);
-                    awaitModelReady(client);
-                    timeline.recordEvent(machine.id + " is back");
-                    var _ = timeline.awaitNextCompletion();
-                }
+                Machine attic = machines.get(0);
+                Machine barn = machines.get(1);
+                Machine cellar = machines.get(2);
+                step(
+                        timeline,
+                        client,
+                        "attic's coordinator",
+                        () -> attic.restart(current, released));
+                features.assertSameAsBaseline(attic.gateway);
+                step(timeline, client, "attic's worker", () -> attic.restartWorker(current));
+                step(timeline, client, "barn", () -> barn.restart(current, current));
+                step(timeline, client, "cellar's worker", () -> cellar.restartWorker(current));
+                features.assertSameAsBaseline(cellar.gateway);
+                step(
+                        timeline,
+                        client,
+                        "cellar's coordinator",
+                        () -> cellar.restart(current, current));
                 System.out.println(timeline.report());
                 assertThat(timeline.failed()).as("failed requests").isZero();
                 assertThat(timeline.texts()).as("answers").hasSize(1);
@@ -180,18 +201,30 @@ class RollingUpgradeIT {
         await().untilAsserted(() -> assertThat(run("policy").lines()).contains(OUTPUT_LIMIT + "0"));
     }
 
+    /** Upgrades a part of the pool, and waits until the pool serves with all its workers. */
+    private void step(
+            AvailabilityMonitor timeline, InferenceClient client, String part, Executable upgrade)
+            throws Exception {
+        assertThat(machines.getFirst().group().getLevel()).isEqualTo(BASELINE_LEVEL);
+        timeline.recordEvent(part + " is upgraded");
+        assertDoesNotThrow(upgrade);
+        awaitModelsReady(client);
+        timeline.recordEvent(part + " is back");
+        var _ = timeline.awaitNextCompletion();
+    }
+
     private void startPool(Distribution released) throws IOException {
         for (String id : List.of("attic", "barn", "cellar")) {
-            Machine machine = new Machine(id, released);
+            Machine machine = new Machine(id);
             machines.add(machine);
             if (machines.size() == 1) {
-                machine.startCoordinator();
+                machine.startCoordinator(released);
             } else {
-                machine.startCoordinator("join", machines.getFirst().gateway);
+                machine.startCoordinator(released, "join", machines.getFirst().gateway);
             }
         }
         for (Machine machine : machines) {
-            machine.startWorker();
+            machine.startWorker(released);
         }
         awaitWorkers();
     }
@@ -208,19 +241,23 @@ class RollingUpgradeIT {
                                 .allMatch(machine -> machine.workers() == machines.size()));
     }
 
-    private void awaitModelReady(InferenceClient client) {
+    private void awaitModelsReady(InferenceClient client) {
         awaitWorkers();
-        await("a served model")
+        await("the served models")
                 .ignoreExceptions()
-                .until(() -> client.models().stream().anyMatch(ModelInfo::ready));
+                .until(() ->
+                        client.models().stream().filter(ModelInfo::ready).count() == published);
     }
 
-    private String publish(InferenceClient client) throws Exception {
-        PublishOptions options =
-                PublishOptions.local(gateways(), TestDefaults.TIME).withMinStages(STAGES);
+    private PublishOptions publishOptions() {
+        return PublishOptions.local(gateways(), TestDefaults.TIME).withMinStages(STAGES);
+    }
+
+    private String publish(InferenceClient client, PublishOptions options) throws Exception {
         try (Publication publication =
                 Publisher.publish(Distribution.bundledModel(), options, ProgressListener.NONE)) {
-            awaitModelReady(client);
+            published++;
+            awaitModelsReady(client);
             return publication.modelId();
         }
     }
