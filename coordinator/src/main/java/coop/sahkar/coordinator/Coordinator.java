@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.audit.AuditLoop;
 import coop.sahkar.coordinator.audit.ModelFaults;
+import coop.sahkar.coordinator.cluster.BaselineLog;
 import coop.sahkar.coordinator.cluster.ClusterMonitor;
 import coop.sahkar.coordinator.cluster.ClusterService;
 import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
@@ -66,6 +67,7 @@ import coop.sahkar.coordinator.state.PoolView;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.SegmentSource;
@@ -118,6 +120,10 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private final Time time;
     private final DataDirectory directory;
     private final RatisLog log;
+
+    /** The log for the components that take no part in changes of membership. */
+    private final ReplicatedLog servingLog;
+
     private final PlacementLoop placement;
     private final OnDemandRoutes routes;
     private final ModelDemandLoop demand;
@@ -183,6 +189,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.directory = directory;
         this.identity = identity;
         this.log = log;
+        this.servingLog = new BaselineLog(log);
         this.gateways = new GatewayAddresses(id, options.advertised(), log);
         this.relay = RelayComponents.of(id, gateways, log, liveness, random, unixMillis, time);
         this.placement = createPlacementLoop(latencies);
@@ -196,21 +203,23 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 createRouter(
                         log, liveness, latencies, losses, placement::reason, signer, random, clock);
         this.routes =
-                new OnDemandRoutes(log, liveness, placement, selector, repairs, time::unixMillis);
-        this.demand = new ModelDemandLoop(log, routes, liveness, time);
+                new OnDemandRoutes(
+                        servingLog, liveness, placement, selector, repairs, time::unixMillis);
+        this.demand = new ModelDemandLoop(servingLog, routes, liveness, time);
         this.routesService = new RoutesService(tickets, repairs, repairLog);
-        this.audits = new AuditLoop(log, liveness, unixMillis, time);
+        this.audits = new AuditLoop(servingLog, liveness, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.members = createMembership(unixMillis, random);
         this.caKey = new CaKeyReplicator(identity, log, features, time);
         this.workerControl = createWorkerControl(latencies, unixMillis);
         this.statusView = createStatusView(latencies);
-        this.adoptedModels = new AdoptedModels(log, time);
+        this.adoptedModels = new AdoptedModels(servingLog, time);
         this.models = createModelsService(unixMillis);
         this.withdrawals =
-                new WithdrawalLoop(log, liveness, unixMillis, workerControl::setRemoved, time);
-        this.votes = new VoteLoop(log, unixMillis, time);
-        this.expiry = NodeExpiry.loop(log, liveness, time);
+                new WithdrawalLoop(
+                        servingLog, liveness, unixMillis, workerControl::setRemoved, time);
+        this.votes = new VoteLoop(servingLog, unixMillis, time);
+        this.expiry = NodeExpiry.loop(servingLog, liveness, time);
         this.observations = createObservationSaver();
         this.publicRecord = new RecordService(log, signer);
         this.cluster = createClusterService(leases);
@@ -221,11 +230,12 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.clusterMonitor =
                 new ClusterMonitor(
                         id, log, directory.path(), transport(), this::saveMembership, time);
-        this.limits = createLimits(log, signer, identity.transport(), gateways, unixMillis, time);
+        this.limits =
+                createLimits(servingLog, signer, identity.transport(), gateways, unixMillis, time);
         this.peers = createPeers();
         this.accessControl = limits.createAccessControl(hostKeyHash, random);
-        this.ledger = LedgerComponents.of(id, log, liveness, random, unixMillis, time);
-        this.events = new PoolEventLoop(log, ledger.dashboard(), liveness, repairLog, time);
+        this.ledger = LedgerComponents.of(id, servingLog, liveness, random, unixMillis, time);
+        this.events = new PoolEventLoop(servingLog, ledger.dashboard(), liveness, repairLog, time);
     }
 
     private ObservationSaver createObservationSaver() {
@@ -250,7 +260,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 id,
                 gateways,
                 relay.sources(),
-                log,
+                servingLog,
                 liveness,
                 latencies,
                 unixMillis,
@@ -315,7 +325,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private PlacementLoop createPlacementLoop(LatencyTable latencies) {
         SavedNumbers waits = new SavedNumbers(directory.waits());
         return new PlacementLoop(
-                log, liveness, relay.monitor(), latencies, waits.read(), waits::write, time);
+                servingLog, liveness, relay.monitor(), latencies, waits.read(), waits::write, time);
     }
 
     private PoolStatusView createStatusView(LatencyTable latencies) {
@@ -339,7 +349,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
     private ModelsService createModelsService(LongSupplier unixMillis) {
         ModelFits fits = new ModelFits(log, placement::lastInput, statusView::status, time);
         return new ModelsService(
-                log,
+                servingLog,
                 statusView,
                 fits,
                 liveness,
@@ -350,7 +360,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
 
     /** Skips the first gateway, which is this coordinator's own; only the others are queried. */
     private static LimitsManager createLimits(
-            RatisLog log,
+            ReplicatedLog log,
             TicketSigner signer,
             Transport transport,
             Supplier<List<String>> gateways,
@@ -404,6 +414,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
             identity.attach(log);
             StartupSteps.initializeAccess(log, options.initialAccess());
             StartupSteps.publishKeyAndPolicy(log, signer.publicKey(), options);
+            ClusterMonitor.raiseLevelIfAlone(options.id(), signer.publicKey().keyId(), log);
             Coordinator coordinator =
                     new Coordinator(
                             options,
@@ -785,11 +796,17 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                                                 > ApiKeyAuthenticator.MAX_STALENESS_MILLIS
                                 ? Optional.of(NO_LEADER)
                                 : Optional.empty())
+                .or(this::belowBaseline)
                 .or(() ->
                         statusView.isGenerationBroken()
                                 ? Optional.of(
                                         "no model works, although workers have tried; 'sahkar status' shows the cause")
                                 : Optional.empty());
+    }
+
+    @Override
+    public Optional<String> belowBaseline() {
+        return BaselineLog.belowBaseline(log.state());
     }
 
     @Override

@@ -161,6 +161,14 @@ public interface GatewayPool {
         return Optional.empty();
     }
 
+    /**
+     * Says what to do while the pool's feature level is too low for this release to serve; empty
+     * otherwise.
+     */
+    default Optional<String> belowBaseline() {
+        return Optional.empty();
+    }
+
     /** The id of the coordinators' Raft group; empty without one. */
     default Optional<UUID> groupId() {
         return Optional.empty();

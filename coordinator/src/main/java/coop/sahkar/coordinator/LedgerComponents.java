@@ -3,7 +3,7 @@ package coop.sahkar.coordinator;
 import coop.sahkar.coordinator.control.LedgerService;
 import coop.sahkar.coordinator.dashboard.Dashboard;
 import coop.sahkar.coordinator.liveness.Liveness;
-import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.coordinator.usage.LedgerUsageService;
 import coop.sahkar.coordinator.usage.SparePay;
 import coop.sahkar.coordinator.usage.UsageBuffer;
@@ -25,7 +25,7 @@ record LedgerComponents(
 
     static LedgerComponents of(
             String coordinatorId,
-            RatisLog log,
+            ReplicatedLog log,
             Liveness liveness,
             SecureRandom random,
             LongSupplier unixMillis,

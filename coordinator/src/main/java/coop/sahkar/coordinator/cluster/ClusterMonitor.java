@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.cluster;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.raft.RaftMembers;
@@ -8,6 +9,7 @@ import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.command.Command.ForgetCoordinator;
@@ -21,6 +23,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -50,6 +53,7 @@ public final class ClusterMonitor implements AutoCloseable {
     private volatile @Nullable CoordinatorRecord self;
     private volatile boolean explicitAddress;
     private boolean warned;
+    private boolean warnedOfLevel;
     private @Nullable Boolean wasAlone;
     private boolean wasMember;
 
@@ -101,24 +105,83 @@ public final class ClusterMonitor implements AutoCloseable {
 
     private void tick() {
         RaftMembers.View view = log.members().view();
-        Set<String> members =
-                view.members().stream()
-                        .map(RaftMembers.Member::id)
-                        .collect(Collectors.toCollection(TreeSet::new));
+        Set<String> members = memberIds(view);
         trackMembership(members);
         if (members.contains(id) && !view.leaderId().isEmpty()) {
             for (Command command : pendingCommands(members)) {
-                List<Command.Setting> changes =
-                        command instanceof RaiseLevel(int level)
-                                ? SafeDefaults.changes(log.state(), level)
-                                : List.of();
-                log.propose(command)
-                        .ifPresentOrElse(
-                                refusal ->
-                                        LOG.warn("{} was refused: {}", command, refusal.message()),
-                                () -> logSafeDefaults(changes));
+                propose(log, command);
             }
+            warnIfBelowBaseline();
         }
+    }
+
+    /**
+     * Raises the level of a sole coordinator that is below the baseline, so that it serves from its
+     * start. Its address follows with {@link #announce}. Blocks.
+     */
+    public static void raiseLevelIfAlone(String id, String ticketKeyId, RatisLog log) {
+        Set<String> members = memberIds(log.members().view());
+        if (!members.equals(Set.of(id)) || !isBelowBaseline(log.state())) {
+            return;
+        }
+        CoordinatorRecord stored = log.state().cluster().coordinators().get(id);
+        String gateway = stored == null ? "" : stored.gateway();
+        CoordinatorRecord record =
+                new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId);
+        List<Command> commands =
+                List.of(new AnnounceCoordinator(withStoredSettings(record, stored)));
+        while (!commands.isEmpty()) {
+            for (Command command : commands) {
+                if (!propose(log, command)) {
+                    return;
+                }
+            }
+            commands = leaderCommands(log.state(), members);
+        }
+    }
+
+    private static Set<String> memberIds(RaftMembers.View view) {
+        return view.members().stream()
+                .map(RaftMembers.Member::id)
+                .collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** Returns whether the command was accepted. */
+    @CanIgnoreReturnValue
+    private static boolean propose(RatisLog log, Command command) {
+        List<Command.Setting> changes =
+                command instanceof RaiseLevel(int level)
+                        ? SafeDefaults.changes(log.state(), level)
+                        : List.of();
+        Optional<Refusal> refusal = log.propose(command);
+        refusal.ifPresentOrElse(
+                cause -> LOG.warn("{} was refused: {}", command, cause.message()),
+                () -> logSafeDefaults(changes));
+        return refusal.isEmpty();
+    }
+
+    private static boolean isBelowBaseline(PoolState state) {
+        return BaselineLog.belowBaseline(state).isPresent();
+    }
+
+    private void warnIfBelowBaseline() {
+        if (!warnedOfLevel && self != null) {
+            warnedOfLevel = true;
+            BaselineLog.belowBaseline(log.state())
+                    .ifPresent(reason ->
+                            LOG.warn("This coordinator is not ready, because {}.", reason));
+        }
+    }
+
+    /** An older member may drop new settings from an entry, and so reach another state. */
+    private static CoordinatorRecord withStoredSettings(
+            CoordinatorRecord own, @Nullable CoordinatorRecord stored) {
+        return new CoordinatorRecord(
+                own.id(),
+                own.gateway(),
+                own.supportedLevel(),
+                own.ticketKeyId(),
+                stored == null ? new TreeMap<>() : stored.settings());
     }
 
     private static void logSafeDefaults(List<Command.Setting> changes) {
@@ -150,14 +213,12 @@ public final class ClusterMonitor implements AutoCloseable {
 
     private List<Command> pendingCommands(Set<String> members) {
         List<Command> commands = new ArrayList<>();
-        Cluster cluster = log.state().cluster();
+        PoolState state = log.state();
+        CoordinatorRecord stored = state.cluster().coordinators().get(id);
         CoordinatorRecord record = self;
-        if (record != null && cluster.level() < FeatureLevel.ON_DEMAND) {
-            record =
-                    new CoordinatorRecord(
-                            id, record.gateway(), record.supportedLevel(), record.ticketKeyId());
+        if (record != null && isBelowBaseline(state)) {
+            record = withStoredSettings(record, stored);
         }
-        CoordinatorRecord stored = cluster.coordinators().get(id);
         if (record != null) {
             CoordinatorRecord announced =
                     explicitAddress || members.size() == 1
@@ -168,17 +229,21 @@ public final class ClusterMonitor implements AutoCloseable {
                 commands.add(new AnnounceCoordinator(announced));
             }
         }
-        if (log.isLeader()) {
-            cluster.coordinators().values().stream()
-                    .filter(known -> !members.contains(known.id()))
-                    .forEach(former ->
-                            forget(log.state(), former, members).ifPresent(commands::add));
-            boolean allAnnounced = cluster.coordinators().keySet().containsAll(members);
-            if (allAnnounced && commands.isEmpty() && cluster.commonLevel() > cluster.level()) {
-                commands.add(new RaiseLevel(cluster.commonLevel()));
-            }
-        }
-        return commands;
+        return commands.isEmpty() && log.isLeader() ? leaderCommands(state, members) : commands;
+    }
+
+    /** Returns the commands that forget former members, or else the one that raises the level. */
+    private static List<Command> leaderCommands(PoolState state, Set<String> members) {
+        Cluster cluster = state.cluster();
+        List<Command> commands =
+                cluster.coordinators().values().stream()
+                        .filter(known -> !members.contains(known.id()))
+                        .flatMap(former -> forget(state, former, members).stream())
+                        .toList();
+        boolean allAnnounced = cluster.coordinators().keySet().containsAll(members);
+        return allAnnounced && commands.isEmpty() && cluster.commonLevel() > cluster.level()
+                ? List.of(new RaiseLevel(cluster.commonLevel()))
+                : commands;
     }
 
     /**
@@ -192,19 +257,18 @@ public final class ClusterMonitor implements AutoCloseable {
                 members.stream()
                         .map(member -> state.cluster().coordinators().get(member))
                         .allMatch(member ->
-                                member != null
-                                        && member.supportedLevel() >= FeatureLevel.MEMBER_RIGHTS);
+                                member != null && member.supportedLevel() >= FeatureLevel.BASELINE);
         if (!upgraded || !RecordRules.isNearlyFull(state)) {
             return Optional.of(new ForgetCoordinator(former.id()));
         }
-        return former.supportedLevel() >= FeatureLevel.MEMBER_RIGHTS
+        return former.supportedLevel() >= FeatureLevel.BASELINE
                 ? Optional.empty()
                 : Optional.of(
                         new AnnounceCoordinator(
                                 new CoordinatorRecord(
                                         former.id(),
                                         former.gateway(),
-                                        FeatureLevel.MEMBER_RIGHTS,
+                                        FeatureLevel.BASELINE,
                                         former.ticketKeyId())));
     }
 

@@ -84,13 +84,17 @@ public final class RemovalMonitor implements AutoCloseable {
         CompletableFuture<Optional<String>> found =
                 CompletableFuture.supplyAsync(this::findRecovery, Thread::startVirtualThread);
         long waitMillis = time.stretch(STARTUP_WAIT_MILLIS);
-        var _ =
+        var timeout =
                 time.timer()
                         .schedule(
                                 () -> found.complete(Optional.empty()),
                                 waitMillis,
                                 TimeUnit.MILLISECONDS);
-        return found.join();
+        try {
+            return found.join();
+        } finally {
+            timeout.cancel(false);
+        }
     }
 
     /** Polls for a running coordinator, which learns of an ordinary removal through Raft. */

@@ -101,6 +101,13 @@ public final class FeatureLevel {
     /** Adds responses without a default length, and replaces the unsafe defaults of older pools. */
     public static final int SAFE_DEFAULTS = 25;
 
+    /**
+     * The level of 0.4.0, the oldest release that serves together with this one. Below it, a
+     * coordinator only takes part in Raft and in changes of membership. Only the replicated state
+     * and the readers of stored data tell the levels up to this one apart.
+     */
+    public static final int BASELINE = DONORS;
+
     /** The highest level that this release supports. */
     public static final int SUPPORTED = SAFE_DEFAULTS;
 

@@ -320,6 +320,7 @@ public final class Gateway implements AutoCloseable {
         InstallerRoutes.mount(builder, pool, options, certificates::coversBaseUrl);
         builder.errorHandler(new HttpErrorHandler());
         builder.decorator(new HttpAccessInterceptor(requesters, forwarder));
+        builder.decorator(new BaselineFilter(pool));
         ForwardedRequests.configure(builder, options.trustedProxies());
         builder.decorator(ForwardedCallers.unlessForwarded(metrics::serveAndMeasure));
         builder.decorator(RequestIds::new);
