@@ -12,7 +12,6 @@ import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.placement.PlacementController;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.LedgerPolicy;
@@ -330,7 +329,7 @@ class CoordinatorTest {
                 .isEqualTo(TINY);
         Caller operator = operator();
         coordinator.announce("127.0.0.1:1");
-        await().until(() -> coordinator.pool().state().cluster().level() >= FeatureLevel.NOTICES);
+        await().until(() -> !coordinator.pool().state().cluster().gateways().isEmpty());
         AccountService accounts = coordinator.accessControl().accounts();
         accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.of(3_600_000));
         assertThat(coordinator.models().getFirst().getGoneAtMillis())

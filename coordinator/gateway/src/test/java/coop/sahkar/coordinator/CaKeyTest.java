@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.proto.tls.Hosts;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.NodeTls;
@@ -33,7 +32,7 @@ class CaKeyTest extends TlsCoordinatorTest {
     private Transport enrolSecond() throws IdentityException {
         coordinator.announce("127.0.0.1:" + gateway.port());
         // The second never announces itself here, so the level could not rise after its join.
-        await().until(() -> coordinator.pool().state().cluster().level() == FeatureLevel.SUPPORTED);
+        await().until(() -> !coordinator.pool().state().cluster().gateways().isEmpty());
         return transport(joining("c2").join(token(Role.COORDINATOR, 1), "c2", List.of()));
     }
 

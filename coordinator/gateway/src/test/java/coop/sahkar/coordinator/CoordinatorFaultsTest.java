@@ -9,7 +9,6 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.limits.QuotaRequest;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.Role;
@@ -32,7 +31,7 @@ class CoordinatorFaultsTest extends TlsCoordinatorTest {
 
     private void enrol() throws IdentityException {
         coordinator.announce("127.0.0.1:" + gateway.port());
-        await().until(() -> coordinator.pool().state().cluster().level() == FeatureLevel.SUPPORTED);
+        await().until(() -> !coordinator.pool().state().cluster().gateways().isEmpty());
         for (String id : OTHERS) {
             var _ = joining(id).join(token(Role.COORDINATOR, 1), id, List.of());
         }

@@ -2,21 +2,17 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.log.PoolBackup;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
-import coop.sahkar.coordinator.state.command.Command.PutAccount;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
-import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.SetContextLength;
 import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPinned;
-import coop.sahkar.coordinator.state.command.Command.SetPolicy;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -187,7 +183,7 @@ public final class AccountService extends AdminServiceBase {
                         label,
                         unixMillis.getAsLong(),
                         0,
-                        keyRoleOverride(keyRole, account),
+                        Optional.of(keyRole),
                         existed ? issuer(caller, account) : "",
                         owners,
                         issuers(caller, account));
@@ -196,19 +192,13 @@ public final class AccountService extends AdminServiceBase {
     }
 
     private KeyListing listing(ApiKey key, Account account) {
-        boolean unknown =
-                key.createdBy().equals(ApiKey.UNKNOWN_ISSUER)
-                        || (!log.state().cluster().hasMemberRights()
-                                && key.isOwn()
-                                && !account.signedUp());
+        boolean unknown = key.createdBy().equals(ApiKey.UNKNOWN_ISSUER);
         return new KeyListing(key, account, unknown ? "" : nameOf(key.createdBy()));
     }
 
     /** Returns the value of {@link ApiKey#issuers} for a new key. */
     private List<String> issuers(Caller caller, Account account) {
-        if (!log.state().cluster().hasMemberRights()) {
-            return List.of();
-        }
+
         return Stream.concat(
                         Stream.of(caller.account()),
                         caller.key().stream().flatMap(key -> key.allIssuers().stream()))
@@ -225,24 +215,10 @@ public final class AccountService extends AdminServiceBase {
 
     /** Returns the value of {@link ApiKey#issuedBy} for a further key of an account. */
     private String issuer(Caller caller, Account account) {
-        if (log.state().cluster().level() < FeatureLevel.RECORD) {
-            return "";
-        }
+
         return caller.account().equals(account.id())
                 ? caller.key().map(ApiKey::issuedBy).orElse("")
                 : caller.account();
-    }
-
-    /**
-     * Older releases only have roles per account; while one is in the pool, a key's role must equal
-     * its account's.
-     */
-    private Optional<Role> keyRoleOverride(Role role, Account account) {
-        boolean supported = log.state().cluster().level() >= FeatureLevel.KEY_ROLES;
-        if (!supported && role != account.role()) {
-            requireFeatureLevel(FeatureLevel.KEY_ROLES);
-        }
-        return supported ? Optional.of(role) : Optional.empty();
     }
 
     /**
@@ -268,21 +244,12 @@ public final class AccountService extends AdminServiceBase {
                             initialRole,
                             tier,
                             unixMillis.getAsLong());
-            // Older releases can only replace a whole account.
-            act(
-                    caller,
-                    supportsPartialUpdates()
-                            ? change
-                            : new PutAccount(change.applyTo(accounts().findByName(change.name()))));
+            act(caller, change);
         }
         return accounts()
                 .findByName(accountName)
                 .orElseThrow(() ->
                         new RefusedException(Reason.INVALID, "There is no such account any more."));
-    }
-
-    private boolean supportsPartialUpdates() {
-        return log.state().cluster().level() >= FeatureLevel.PARTIAL_UPDATES;
     }
 
     private static Role parseRole(String name) {
@@ -355,45 +322,10 @@ public final class AccountService extends AdminServiceBase {
     public PolicySettings changePolicy(
             Caller caller, List<Setting> changes, List<Setting> expected) {
         List<Setting> settings = withDefaults(changes);
-        settings.forEach(
-                setting -> requireFeatureLevel(FeatureLevel.requiredForSetting(setting.name())));
-        settings.forEach(setting -> requireValidAlias(setting.name(), setting.value()));
-        if (supportsPartialUpdates()) {
-            act(caller, new ChangePolicy(settings, normalize(expected)));
-        } else {
-            replacePolicy(settings, expected);
-        }
-        return policy();
-    }
 
-    /** Replaces the whole policy; the fallback while older releases are in the pool. */
-    private void replacePolicy(List<Setting> settings, List<Setting> expected) {
-        if (!expected.isEmpty()) {
-            throw new RefusedException(
-                    Reason.INVALID,
-                    "Not every coordinator of the pool supports conditional changes; upgrade them to this release first, and wait a moment.");
-        }
-        PolicySettings before = policy();
-        PolicySettings after = before;
-        try {
-            for (Setting setting : settings) {
-                after = after.with(setting.name(), setting.value());
-            }
-        } catch (IllegalArgumentException e) {
-            throw new RefusedException(Reason.INVALID, String.valueOf(e.getMessage()));
-        }
-        if (FeatureLevel.requiredFor(after.policy()) > FeatureLevel.requiredFor(before.policy())) {
-            requireFeatureLevel(FeatureLevel.requiredFor(after.policy()));
-        }
-        if (!after.access().models().equals(before.access().models())) {
-            requireFeatureLevel(FeatureLevel.ON_DEMAND);
-        }
-        if (!after.access().equals(before.access())) {
-            propose(new SetAccess(after.access()));
-        }
-        if (!after.policy().equals(before.policy())) {
-            propose(new SetPolicy(after.policy()));
-        }
+        settings.forEach(setting -> requireValidAlias(setting.name(), setting.value()));
+        act(caller, new ChangePolicy(settings, normalize(expected)));
+        return policy();
     }
 
     /**

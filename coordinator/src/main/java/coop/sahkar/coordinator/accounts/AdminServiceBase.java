@@ -44,15 +44,6 @@ public abstract sealed class AdminServiceBase
         this.unixMillis = unixMillis;
     }
 
-    /** Throws unless every coordinator supports the feature level. */
-    final void requireFeatureLevel(int level) {
-        if (log.state().cluster().level() < level) {
-            throw new AccountService.RefusedException(
-                    AccountService.Reason.INVALID,
-                    "Not every coordinator of the pool supports this yet; upgrade them to this release first, and wait a moment.");
-        }
-    }
-
     /** Blocks until the command is applied; throws if the state machine refuses it. */
     final void propose(Command command) {
         throwIfRefused(log.propose(command));
@@ -109,9 +100,7 @@ public abstract sealed class AdminServiceBase
         List<Setting> settings = new ArrayList<>(normalize(changes));
         Map<String, String> values = new LinkedHashMap<>();
         settings.forEach(setting -> values.put(setting.name(), setting.value()));
-        if (log.state().cluster().managesGuests()) {
-            settings.addAll(0, toSettings(log.state().settings().defaultsFor(values)));
-        }
+        settings.addAll(0, toSettings(log.state().settings().defaultsFor(values)));
         return settings;
     }
 

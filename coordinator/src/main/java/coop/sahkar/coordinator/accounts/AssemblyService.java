@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.accounts;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.Exclusion;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.CastVote;
@@ -89,16 +88,7 @@ public final class AssemblyService extends AdminServiceBase {
      */
     public Proposal propose(
             Caller caller, String rationale, Motion motion, List<Change> requested) {
-        if (!motion.equals(Motion.POLICY)) {
-            requireFeatureLevel(FeatureLevel.RECORD);
-        }
-        if (motion.kind() == Motion.Kind.REPLACE) {
-            requireFeatureLevel(FeatureLevel.ON_DEMAND);
-        } else if (motion.kind() == Motion.Kind.APPROVE_KEY) {
-            requireFeatureLevel(FeatureLevel.MEMBER_RIGHTS);
-        }
-        requested.forEach(
-                change -> requireFeatureLevel(FeatureLevel.requiredForSetting(change.name())));
+
         List<Change> changes =
                 withDefaults(
                                 requested.stream()
@@ -133,7 +123,6 @@ public final class AssemblyService extends AdminServiceBase {
         RecordReader record = new RecordReader(state.governance().record(), log.segments());
         try {
             return RecordRules.overturnedEntry(motion)
-                    .filter(_ -> state.cluster().hasMemberRights())
                     .filter(index -> index < record.size())
                     .map(record::prove);
         } catch (MissingSegmentException e) {

@@ -4,7 +4,6 @@ import com.google.common.base.Joiner;
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
@@ -26,7 +25,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -40,10 +38,9 @@ public final class InvitationService extends AdminServiceBase {
 
     private static final Logger LOG = LoggerFactory.getLogger(InvitationService.class);
     private static final int ID_DIGITS = 8;
-    private static final int LEVEL_TIMEOUT_MILLIS = 5_000;
 
     private final Transport transport;
-    private final Time time;
+
     private final AttemptLimiter created;
 
     /**
@@ -72,7 +69,7 @@ public final class InvitationService extends AdminServiceBase {
     public InvitationService(AccountService accounts, Transport transport, Time time) {
         super(accounts.log, accounts.random, accounts.unixMillis);
         this.transport = transport;
-        this.time = time;
+
         this.created =
                 new AttemptLimiter(
                         MAX_PER_MEMBER_AND_DAY,
@@ -114,7 +111,7 @@ public final class InvitationService extends AdminServiceBase {
 
     /** A closed pool gets the guests' defaults before its first guest. */
     private void prepareForGuests(Caller caller) {
-        requireFeatureLevel(FeatureLevel.GUESTS);
+
         PoolState state = log.latest();
         AccessPolicy access = state.accounts().access();
         if (access.openSignup() || access.guests().needConsent() || !state.guests().isEmpty()) {
@@ -131,15 +128,13 @@ public final class InvitationService extends AdminServiceBase {
     }
 
     /**
-     * Creates a single-use link for the pool's first operator account. Call it after the
-     * coordinator has announced itself: it waits briefly for a new pool to reach the required
-     * feature level.
+     * Creates a single-use link for the pool's first operator account.
      *
      * @return empty if the pool has an operator account, or cannot store an invitation now
      */
     public Optional<String> createFounderLink(String baseUrl) {
         try {
-            if (log.state().accounts().hasOperator() || !awaitFeatureLevel()) {
+            if (log.state().accounts().hasOperator()) {
                 return Optional.empty();
             }
             return Optional.of(
@@ -157,24 +152,7 @@ public final class InvitationService extends AdminServiceBase {
                     "no link for the first operator was created ({}); run 'sahkar invite --role operator'",
                     e.getMessage());
             return Optional.empty();
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return Optional.empty();
         }
-    }
-
-    private boolean awaitFeatureLevel() throws InterruptedException {
-        CountDownLatch reached = new CountDownLatch(1);
-        Runnable check =
-                () -> {
-                    if (log.state().cluster().level() >= FeatureLevel.SIGNUP) {
-                        reached.countDown();
-                    }
-                };
-        log.onChange(check);
-        check.run();
-        boolean alone = log.state().cluster().coordinators().size() <= 1;
-        return reached.await(alone ? time.stretch(LEVEL_TIMEOUT_MILLIS) : 0, TimeUnit.MILLISECONDS);
     }
 
     private Created add(

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.accounts;
 
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.NameDevice;
 import coop.sahkar.coordinator.state.command.Command.RegisterSigningKey;
@@ -90,9 +89,7 @@ public final class MemberService extends AdminServiceBase {
      */
     public Statement submit(
             String text, String signature, DeviceLabels.Kind kind, InetAddress address) {
-        if (kind != DeviceLabels.Kind.DEVICE) {
-            requireFeatureLevel(FeatureLevel.MEMBER_RIGHTS);
-        }
+
         String network = ApiKeyAuthenticator.network(address);
         failures.check(network);
         SubmitStatement command =

@@ -2,7 +2,6 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Account;
@@ -66,11 +65,7 @@ public final class ServedBy {
                     "served_by must name 1 to %d accounts; leave it out for the pool's default."
                             .formatted(Limits.MAX_SERVED_BY));
         }
-        // An older coordinator would ignore the restriction in a key or a ticket.
-        if (state.cluster().level() < FeatureLevel.RECORD) {
-            throw invalid(
-                    "Not every coordinator of the pool supports served_by yet; upgrade them to this release first, and wait a moment.");
-        }
+
         List<String> names =
                 intersect(
                                 state,

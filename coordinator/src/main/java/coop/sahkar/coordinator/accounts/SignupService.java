@@ -114,9 +114,7 @@ public final class SignupService extends AdminServiceBase {
         String key = ApiKeyFormat.generate(random);
         String invitationHash = invited ? hash(secret) : "";
         PoolState state = stateFor(invitationHash, network);
-        boolean guest =
-                state.cluster().managesGuests()
-                        && SignupRules.createsGuest(state.accounts(), invitationHash);
+        boolean guest = SignupRules.createsGuest(state.accounts(), invitationHash);
         if (guest) {
             requireAccess(state, Long.MAX_VALUE, address);
         }

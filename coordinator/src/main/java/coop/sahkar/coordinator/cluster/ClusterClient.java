@@ -138,7 +138,7 @@ public final class ClusterClient {
         try {
             return call(QUERY_TIMEOUT_SECONDS, stub -> stub.restartCommand(request)).getCommand();
         } catch (CoordinatorException e) {
-            LOG.debug("{} has no restart command; older releases lack the call", gateway, e);
+            LOG.debug("cannot query the restart command of {}", gateway, e);
             return defaultRestartCommand(host);
         }
     }

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.cluster;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import coop.sahkar.base.PeriodicTask;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.raft.RaftMembers;
@@ -109,7 +108,7 @@ public final class ClusterMonitor implements AutoCloseable {
         trackMembership(members);
         if (members.contains(id) && !view.leaderId().isEmpty()) {
             for (Command command : pendingCommands(members)) {
-                propose(log, command);
+                var _ = propose(log, command);
             }
             warnIfBelowBaseline();
         }
@@ -147,7 +146,6 @@ public final class ClusterMonitor implements AutoCloseable {
     }
 
     /** Returns whether the command was accepted. */
-    @CanIgnoreReturnValue
     private static boolean propose(RatisLog log, Command command) {
         List<Command.Setting> changes =
                 command instanceof RaiseLevel(int level)

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.state.Cluster;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.command.LogUnavailableException;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.Segment;
@@ -93,27 +94,17 @@ public final class ClusterService extends ClusterGrpc.ClusterImplBase implements
         respond(
                 out,
                 () -> {
-                    int level = log.state().cluster().level();
+                    int level = Math.max(log.state().cluster().level(), FeatureLevel.BASELINE);
                     if (request.getKnowsLevel() < level) {
                         throw failure(
                                 Status.FAILED_PRECONDITION,
-                                "the pool is at feature level %d and this release knows %d: join with a newer one"
+                                "the pool needs feature level %d and this release knows %d: join with a newer one"
                                         .formatted(level, request.getKnowsLevel()));
                     }
-                    RaftNode.Address joiner = parseAddress(request);
-                    List<String> checked = request.getCheckedMembersList();
-                    log.members().add(joiner, checked.isEmpty() ? check(joiner) : checked);
+                    log.members().add(parseAddress(request), request.getCheckedMembersList());
                     LOG.info("coordinator {} has joined", request.getId());
                     return describeGroup();
                 });
-    }
-
-    /** Checks a coordinator of an older release, and returns the ids of the members. */
-    private List<String> check(RaftNode.Address joiner) {
-        List<GroupMember> members = describeGroup().getMembersList();
-        new JoinCheck(log.members(), joiner, members, JoinCheck.isRemote(joiner.endpoint()))
-                .run(() -> restartCommand.apply(joiner.endpoint()));
-        return GroupJoiner.ids(members);
     }
 
     /** Sets the command line that moves Raft to the interface that leads to a {@code host:port}. */

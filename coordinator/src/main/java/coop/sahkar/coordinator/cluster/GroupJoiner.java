@@ -85,7 +85,7 @@ public final class GroupJoiner {
         return false;
     }
 
-    static List<String> ids(List<GroupMember> members) {
+    private static List<String> ids(List<GroupMember> members) {
         return members.stream().map(GroupMember::getId).toList();
     }
 }

@@ -11,7 +11,7 @@ import java.util.function.Supplier;
 
 /**
  * Checks that a joining coordinator and every member reach each other's Raft address. The joining
- * coordinator runs the check; for one of an older release, the member that it contacts does.
+ * coordinator runs the check.
  *
  * @param raft the local Raft server
  * @param joiner the joining coordinator
@@ -34,8 +34,7 @@ record JoinCheck(
     void run(Supplier<String> restartCommand) {
         for (GroupMember member : members) {
             Optional<String> error = raft.probe(member.getId(), member.getRaft());
-            boolean onJoiner = !raft.hasSelf();
-            if (isUnroutable(member.getRaft()) && (error.isPresent() || !onJoiner)) {
+            if (isUnroutable(member.getRaft()) && error.isPresent()) {
                 throw refusal(
                         "coordinator %s has the Raft address %s, which other machines cannot dial.\n%s, keeping any other options:\n  %s"
                                 .formatted(

@@ -52,7 +52,7 @@ public final class VoteLoop implements AutoCloseable {
                     });
         }
         long hour = TimeUnit.MILLISECONDS.toHours(now);
-        if (hour != checkedHour && state.cluster().managesGuests()) {
+        if (hour != checkedHour) {
             if (GuestRules.isDue(state, now)) {
                 var _ = log.propose(new Command.ExpireGuests(now));
             }

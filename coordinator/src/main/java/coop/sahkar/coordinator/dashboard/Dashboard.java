@@ -2,10 +2,7 @@ package coop.sahkar.coordinator.dashboard;
 
 import coop.sahkar.coordinator.common.HmacSecret;
 import coop.sahkar.coordinator.state.DashboardState;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolView;
-import coop.sahkar.coordinator.state.command.Command;
-import coop.sahkar.coordinator.state.rules.DashboardRules;
 import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.ActivityHistory.Bucket;
 import java.security.SecureRandom;
@@ -13,16 +10,12 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
-/**
- * The gateway's interface to the pool's totals, events and labels. They are replicated from {@link
- * FeatureLevel#DASHBOARD} on; during a rolling upgrade to that level, each coordinator keeps its
- * own in memory. Never blocks; thread-safe.
- */
+/** The gateway's interface to the pool's totals, events and labels. Never blocks; thread-safe. */
 public final class Dashboard {
     private final PoolView pool;
     private final HmacSecret localKey;
     private final SortedMap<Long, Bucket> unreported = new TreeMap<>();
-    private DashboardState local = DashboardState.EMPTY;
+
     private volatile boolean serving;
 
     public Dashboard(PoolView pool, SecureRandom random) {
@@ -30,13 +23,9 @@ public final class Dashboard {
         this.localKey = HmacSecret.generate(random);
     }
 
-    boolean isReplicated() {
-        return pool.state().cluster().level() >= FeatureLevel.DASHBOARD;
-    }
-
     /** Returns the history, without the activity that no usage batch has reported yet. */
-    public synchronized DashboardState state() {
-        return isReplicated() ? pool.state().dashboard() : local;
+    public DashboardState state() {
+        return pool.state().dashboard();
     }
 
     /** Returns the key of the labels that visitors see instead of names. */
@@ -59,15 +48,7 @@ public final class Dashboard {
     public synchronized ActivityHistory drainActivity() {
         ActivityHistory recent = new ActivityHistory(unreported);
         unreported.clear();
-        if (isReplicated()) {
-            return recent;
-        }
-        local = local.plus(recent);
-        return ActivityHistory.EMPTY;
-    }
-
-    synchronized void recordLocally(Command.RecordEvents events) {
-        local = DashboardRules.record(local, events, pool.state().workers().keySet());
+        return recent;
     }
 
     /**

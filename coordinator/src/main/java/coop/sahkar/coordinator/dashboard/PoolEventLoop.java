@@ -6,7 +6,6 @@ import coop.sahkar.coordinator.liveness.PacedScan;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.state.DashboardState;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolEvent;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.command.Command;
@@ -67,24 +66,18 @@ public final class PoolEventLoop implements AutoCloseable {
             return;
         }
         servingTicks++;
-        boolean replicated = dashboard.isReplicated();
+
         Command.RecordEvents events =
                 new Command.RecordEvents(
                         time.unixMillis(),
-                        log.isLeader() || !replicated ? changes(workers) : new TreeMap<>(),
+                        log.isLeader() ? changes(workers) : new TreeMap<>(),
                         endedRepairs(workers));
-        boolean countsTime =
-                log.isLeader()
-                        && log.state().cluster().level() >= FeatureLevel.DONORS
-                        && dashboard.state().isCountDue(events.atMillis());
+        boolean countsTime = log.isLeader() && dashboard.state().isCountDue(events.atMillis());
+
         if (events.workers().isEmpty() && events.repairs().isEmpty() && !countsTime) {
             return;
         }
-        if (replicated) {
-            var _ = log.propose(events); // never refused
-        } else {
-            dashboard.recordLocally(events);
-        }
+        var _ = log.propose(events); // never refused
     }
 
     private SortedMap<String, PoolEvent.Type> changes(SortedMap<String, WorkerPresence> workers) {

@@ -1,8 +1,6 @@
 package coop.sahkar.coordinator.liveness;
 
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
-import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.ReasoningSupport;
@@ -28,10 +26,7 @@ public final class ModelReasoning {
      * @param holders the workers that have shards of the model
      */
     public static SortedMap<String, String> changes(
-            PoolState state,
-            ModelRecord model,
-            Collection<WorkerPresence> holders,
-            WorkerStandings standings) {
+            ModelRecord model, Collection<WorkerPresence> holders, WorkerStandings standings) {
         Map<String, String> stored = ModelDefaults.pairs(model.defaults());
         // A guest's worker can report a first value but not change it: each change is recorded.
         boolean isKnown = stored.containsKey(ModelDefaults.REASONING_SUPPORT);
@@ -43,7 +38,7 @@ public final class ModelReasoning {
                         .flatMap(shard -> Stream.ofNullable(shard.reasoning()))
                         .max(Comparator.naturalOrder());
         SortedMap<String, String> changes = new TreeMap<>();
-        if (reported.isEmpty() || state.cluster().level() < FeatureLevel.MODEL_DEFAULTS) {
+        if (reported.isEmpty()) {
             return changes;
         }
         if (reported.get() != ModelDefaults.reasoningSupport(stored)) {

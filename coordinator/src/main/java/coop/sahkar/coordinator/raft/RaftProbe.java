@@ -25,8 +25,7 @@ import org.apache.ratis.thirdparty.io.grpc.Status;
  *
  * <p>A probe is Ratis' group info request, which every release serves, and whose reply identifies
  * the server. To test a link that starts at another member, this coordinator sends that member a
- * stale read with the target's id and address. The reply is the probe's error, or empty. Release
- * 0.3.0 and older reply empty to every read, so their outgoing links count as working.
+ * stale read with the target's id and address. The reply is the probe's error, or empty.
  */
 final class RaftProbe {
     private static final int TIMEOUT_MILLIS = 10_000;

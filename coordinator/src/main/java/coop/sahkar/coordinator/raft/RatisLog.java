@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.log.OutcomeCodec;
 import coop.sahkar.coordinator.log.SegmentStore;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.CommandId;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.command.Command;
@@ -473,11 +472,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     }
 
     private void writeBarrier() {
-        if (state().cluster().level() >= FeatureLevel.PARTIAL_UPDATES) {
-            propose(new Command.Barrier());
-        } else {
-            catchUp(CommandSubmitter.TIMEOUT_MILLIS);
-        }
+        propose(new Command.Barrier());
     }
 
     private void checkQuorum() {

@@ -10,12 +10,14 @@ import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
 import coop.sahkar.coordinator.state.command.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.command.Command.SetAccess;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.governance.AccessPolicy;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Span;
@@ -23,6 +25,7 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -153,12 +156,9 @@ class ApiKeyAuthenticatorTest {
         assertForbidden(() -> accounts.revoke(asha, robotKeyId));
     }
 
-    @ParameterizedTest
-    @ValueSource(booleans = {true, false})
-    void anOperatorSetsTiersAndMovesAccounts(boolean withOlderReleases) {
-        if (!withOlderReleases) {
-            log.raiseFeatureLevel();
-        }
+    @Test
+    void anOperatorSetsTiersAndMovesAccounts() {
+        log.raiseFeatureLevel();
         change(
                 host(),
                 new Setting("anonymous", "off"),
@@ -213,10 +213,23 @@ class ApiKeyAuthenticatorTest {
 
     @Test
     void keysFromOlderReleasesKeepTheirAccountsRole() {
-        String old = accounts.createKey(host(), "asha", "operator", "", "").secret();
-        assertThatThrownBy(() -> accounts.createKey(host(), "asha", "member", "", ""))
-                .hasMessageContaining("Not every coordinator");
         log.raiseFeatureLevel();
+        String account =
+                accounts.createKey(host(), "asha", "operator", "", "").listing().account().id();
+        String old = ApiKeyFormat.generate(new Random(2));
+        ApiKey withoutRole =
+                new ApiKey(
+                        "key-old",
+                        ApiKeyFormat.hash(old),
+                        account,
+                        "",
+                        1,
+                        0,
+                        Optional.empty(),
+                        "",
+                        List.of(),
+                        List.of());
+        assertThat(log.propose(new AddKey(withoutRole))).isEmpty();
         accounts.createKey(host(), "asha", "member", "", "");
         assertThat(roles(old)).containsExactly(Role.OPERATOR);
     }

@@ -197,24 +197,6 @@ class DashboardTest {
         assertThat(log.state().ledger().journal()).isEmpty();
     }
 
-    @Test
-    void withAnOlderCoordinatorTheHistoryStaysOutOfTheLog() {
-        int level = FeatureLevel.MODEL_DEFAULTS;
-        log.propose(new Command.AnnounceCoordinator(new CoordinatorRecord("c1", "", level, "")));
-        assertThat(log.propose(new Command.RaiseLevel(level))).isEmpty();
-        log.leader = "c2";
-        attach("a");
-        PoolState before = log.state();
-        long at = tick();
-        dashboard.count(REQUEST, 0);
-        postUsage();
-        assertThat(log.state()).isSameAs(before);
-        assertThat(before.dashboard()).isEqualTo(DashboardState.EMPTY);
-        assertThat(dashboard.state().events())
-                .containsExactly(event(at, PoolEvent.Type.JOINED, "a"));
-        assertThat(dashboard.state().activity().lastHour(0)).endsWith(REQUEST);
-    }
-
     /** The id of the command that raises a new pool's level appears in its public record. */
     @Test
     void thePseudonymKeyDependsOnUnpublishedCommandIds() {

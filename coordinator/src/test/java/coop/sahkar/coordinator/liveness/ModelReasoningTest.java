@@ -49,7 +49,6 @@ class ModelReasoningTest {
                         reported));
         PoolState state = pool.log.state();
         return ModelReasoning.changes(
-                state,
                 Objects.requireNonNull(state.models().get(pool.model.id())),
                 pool.liveness.holders(pool.model.id()).values(),
                 pool.liveness.standings(state));

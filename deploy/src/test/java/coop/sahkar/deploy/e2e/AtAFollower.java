@@ -14,7 +14,6 @@ import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.DownloadSource;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.server.demo.Distribution;
@@ -73,7 +72,7 @@ abstract class AtAFollower {
                 List.of(Pool.LOOPBACK),
                 TestDefaults.TIME.unixMillis());
         Coordinator founder = start(first, 0);
-        await().until(() -> founder.pool().state().cluster().level() == FeatureLevel.SUPPORTED);
+        await().until(() -> !founder.pool().state().cluster().gateways().isEmpty());
         for (String id : List.of("c2", "c3")) {
             CoordinatorOptions options =
                     EmbeddedCoordinator.options(scratch, id)

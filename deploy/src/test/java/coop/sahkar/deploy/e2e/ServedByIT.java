@@ -17,7 +17,6 @@ import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
@@ -109,7 +108,7 @@ class ServedByIT {
                 data, "forest", "c1", List.of(Pool.LOOPBACK), TestDefaults.TIME.unixMillis());
         coordinator = startCoordinator(data);
         address = startGateway(coordinator, PageVisibility.POOL);
-        await().until(() -> coordinator.pool().state().cluster().level() == FeatureLevel.SUPPORTED);
+        await().until(() -> !coordinator.pool().state().cluster().gateways().isEmpty());
         for (String name : List.of("asha", "bela", "chen")) {
             key = Pool.succeeded(run("keys", "create", "--account", name)).strip();
             String id = coordinator.pool().state().accounts().findByName(name).orElseThrow().id();

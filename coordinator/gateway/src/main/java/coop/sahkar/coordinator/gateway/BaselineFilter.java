@@ -27,6 +27,8 @@ import java.util.Set;
  * those need pass. A forwarded request is checked again when it runs.
  */
 record BaselineFilter(GatewayPool pool) implements DecoratingHttpServiceFunction {
+    private static final int RETRY_MILLIS = 1_000;
+
     /** The first segments of the paths that are served at any level. */
     private static final Set<String> EXEMPT =
             Set.of(
@@ -49,7 +51,7 @@ record BaselineFilter(GatewayPool pool) implements DecoratingHttpServiceFunction
         String message = "This coordinator is not ready, because " + reason.get() + ".";
         if (context.config().service().as(GrpcService.class) == null) {
             return ApiDialect.of(context.path())
-                    .errorResponse(Problem.of(Problem.Kind.NOT_LEADER, message));
+                    .errorResponse(new Problem(Problem.Kind.NOT_LEADER, message, "", RETRY_MILLIS));
         }
         return HttpResponse.of(
                 ResponseHeaders.builder(HttpStatus.OK)

@@ -199,15 +199,14 @@ class GroupTest {
         everyMemberWrites("refused");
 
         remove("a", "c");
-        // An older release sends no checked members.
-        JoinRequest wrongAddress =
+        JoinRequest tooOld =
                 JoinRequest.newBuilder()
                         .setId("e")
                         .setRaft(raftAddress("b"))
-                        .setKnowsLevel(FeatureLevel.SUPPORTED)
+                        .setKnowsLevel(FeatureLevel.BASELINE - 1)
                         .build();
-        assertThatThrownBy(() -> call("a", stub -> stub.join(wrongAddress)))
-                .hasMessageContaining("coordinator b responds there");
+        assertThatThrownBy(() -> call("a", stub -> stub.join(tooOld)))
+                .hasMessageContaining("join with a newer one");
         start("d", node("b").address());
         nodes.put("c", open("c", directory.resolve("moved"), node("a").address()));
         everyMemberWrites("joined");

@@ -18,7 +18,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.operator.OperatorTools;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.JoinToken;
@@ -176,7 +175,7 @@ final class AccessTestPool implements AutoCloseable {
         user = tls ? Transport.trusting(data.resolve("tls/ca.pem")) : Transport.OPEN;
         coordinator = closeLater(Coordinator.start(coordinatorOptions("c1"), time));
         gateway = serve(coordinator, data);
-        advanceUntil(() -> state().cluster().level() == FeatureLevel.SUPPORTED);
+        advanceUntil(() -> !state().cluster().gateways().isEmpty());
         keys.put(Sender.HOST_KEY, HostKey.read(data).orElseThrow());
         createAccounts();
         if (tls) {

@@ -14,17 +14,12 @@ import coop.sahkar.proto.v1.CaKeyGrpc;
 import coop.sahkar.proto.v1.ForwardingGrpc;
 import coop.sahkar.proto.v1.IdentityGrpc;
 import coop.sahkar.testing.SystemStage;
-import io.grpc.Server;
-import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
@@ -269,31 +264,6 @@ class ForwardingTest {
             Map<String, ?> name = Map.of("name", "heron" + i);
             assertThat(visitor.get(i).send("POST", "/v1/signup", name).status()).isEqualTo("429");
             visitor.get(i).header("x-forwarded-for", "192.0.2.8").ok("POST", "/v1/signup", name);
-        }
-    }
-
-    @Test
-    void aLeaderWithoutTheServiceIsSentNothing() throws Exception {
-        Server older =
-                NettyServerBuilder.forAddress(
-                                new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
-                        .build()
-                        .start();
-        try (AccessTestPool pool = new AccessTestPool(directory, false, 2)) {
-            String address = "127.0.0.1:" + older.getPort();
-            Node follower = pool.follower();
-            pool.leader().coordinator().moveTo(address, new TreeMap<>());
-            pool.advanceUntil(() -> follower.coordinator().coordinators().contains(address));
-
-            OperationClient visitor = pool.client(Sender.VISITOR, follower.gateway());
-            visitor.ok("POST", "/v1/signup", Map.of("name", "ibis"));
-            visitor.ok("GET", "/v1/pool", Map.of());
-            assertThat(visitor.send("GET", "/v1/usage", Map.of()).body()).contains("older release");
-            assertThat(visitor.call(AccountsGrpc.getUsageMethod(), ""))
-                    .extracting(Reply::status, Reply::body)
-                    .containsExactly("OK", "");
-        } finally {
-            older.shutdownNow();
         }
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.MemberService;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
@@ -17,6 +18,7 @@ import coop.sahkar.coordinator.state.TestDevice;
 import coop.sahkar.coordinator.state.command.Actor;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.rules.RecordRules;
+import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Member;
@@ -26,6 +28,7 @@ import coop.sahkar.governance.vote.Statement.Ballot;
 import coop.sahkar.proto.record.Merkle;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.Role;
+import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -551,12 +554,19 @@ class OperatorAbuseTest {
     @Test
     void anUpgradeHoldsPendingRequestsAndNamesTheCreatorsOfFirstKeys() {
         found(FeatureLevel.MEMBER_RIGHTS - 1, MAJORITY);
-        keys.put(UNSIGNED, issueKey(UNSIGNED, ""));
+        actAsOperator(
+                new Command.ChangeAccount(
+                        Account.ID_PREFIX + "0123456789abcdef",
+                        UNSIGNED,
+                        Optional.empty(),
+                        "",
+                        fixture.pool.time().unixMillis()));
+        keys.put(UNSIGNED, issueOldKey(UNSIGNED, ""));
         ok(register(key("asha"), "overridden", true));
-        ok(register(issueKey("asha", ""), "thief", true));
+        ok(register(issueOldKey("asha", operator().account()), "thief", true));
         ok(register(key(UNSIGNED), "thief", true));
         ok(register(key("bela"), "new phone", true));
-        assertThat(creators(key(UNSIGNED))).containsExactly("");
+
         assertThat(String.join("", entries())).doesNotContain("approval_required");
         assertThat(state().accounts().keys().values()).allMatch(key -> key.issuers().isEmpty());
 
@@ -827,6 +837,41 @@ class OperatorAbuseTest {
 
     private List<String> creators(String key) {
         return ok(send("GET", "/v1/account/keys", key)).findValuesAsString("created_by");
+    }
+
+    /** Adds a key as releases before {@link FeatureLevel#MEMBER_RIGHTS} did, without issuers. */
+    private String issueOldKey(String account, String issuedBy) {
+        String secret = ApiKeyFormat.generate(new SecureRandom());
+        actAsOperator(
+                new Command.AddKey(
+                        new ApiKey(
+                                "key-old-" + account,
+                                ApiKeyFormat.hash(secret),
+                                state().accounts().findByName(account).orElseThrow().id(),
+                                "",
+                                fixture.pool.time().unixMillis(),
+                                0,
+                                Optional.of(coop.sahkar.governance.Role.MEMBER),
+                                issuedBy,
+                                List.of(),
+                                List.of())));
+        return secret;
+    }
+
+    private void actAsOperator(Command command) {
+        Command attributed =
+                operator().actor(fixture.pool.time().unixMillis()).attribute(command, state());
+        assertThat(fixture.pool.log.propose(attributed)).isEmpty();
+    }
+
+    private coop.sahkar.coordinator.accounts.Caller operator() {
+        ApiKeyAuthenticator.Result result =
+                fixture.pool
+                        .accessControl()
+                        .authenticator()
+                        .authenticate(
+                                "Bearer " + key(OPERATOR), null, InetAddress.getLoopbackAddress());
+        return ((ApiKeyAuthenticator.Result.Accepted) result).caller();
     }
 
     private String derive(String key) {

@@ -6,7 +6,6 @@ import coop.sahkar.coordinator.liveness.ModelReasoning;
 import coop.sahkar.coordinator.routing.ModelDemand;
 import coop.sahkar.coordinator.routing.OnDemandRoutes;
 import coop.sahkar.coordinator.state.ModelRecord;
-import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command;
 import coop.sahkar.coordinator.state.command.Command.CompletePublication;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
@@ -86,13 +85,11 @@ public final class ModelDemandLoop implements AutoCloseable {
     }
 
     private void storeReasoning(ModelRecord model) {
-        PoolState state = log.state();
         Map<String, String> changes =
                 ModelReasoning.changes(
-                        state,
                         model,
                         liveness.holders(model.id()).values(),
-                        liveness.standings(state));
+                        liveness.standings(log.state()));
         if (!changes.isEmpty()) {
             log.propose(new Command.ChangeDefaults(model.id(), ModelDefaults.join(changes)))
                     .ifPresent(refusal -> LOG.warn("{}", refusal.message()));

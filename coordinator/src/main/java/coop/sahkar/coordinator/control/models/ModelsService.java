@@ -7,7 +7,6 @@ import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.CommandId;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -215,14 +214,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     /** A model that members have adopted replaces another exactly if their proposal says so. */
     private Naming naming(PublishRequest request, String modelId) {
         PoolState state = log.state();
-        if (state.cluster().level() < FeatureLevel.ON_DEMAND) {
-            if (request.getReplace()) {
-                throw failure(
-                        Status.FAILED_PRECONDITION,
-                        "a model can be replaced only once every coordinator has been upgraded");
-            }
-            return Naming.SHARED;
-        }
+
         Optional<String> proposal =
                 adoptedBy
                         .apply(modelId)

@@ -12,7 +12,6 @@ import coop.sahkar.proto.v1.ForwardingGrpc;
 import coop.sahkar.proto.v1.PeerDescription;
 import io.grpc.Channel;
 import io.grpc.ManagedChannel;
-import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.util.HashMap;
 import java.util.List;
@@ -21,7 +20,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
@@ -50,7 +48,6 @@ public final class CoordinatorPeers implements AutoCloseable {
     private final Time time;
     private final PeriodicTask loop;
     private final Map<String, ManagedChannel> channels = new HashMap<>();
-    private final Set<String> olderReleases = ConcurrentHashMap.newKeySet();
     private volatile List<PeerDescription> lastPoll = List.of();
 
     /** A coordinator that has just responded. */
@@ -129,9 +126,9 @@ public final class CoordinatorPeers implements AutoCloseable {
         return log.isLeader();
     }
 
-    /** False if this is the leader, or if the leader's release predates forwarding. */
+    /** False if this is the leader. */
     public boolean mayForwardToLeader() {
-        return !log.isLeader() && !olderReleases.contains(log.leaderId());
+        return !log.isLeader();
     }
 
     /** Like {@link #reach}; also empty during an election, and on the leader. */
@@ -139,9 +136,7 @@ public final class CoordinatorPeers implements AutoCloseable {
         return reach(log.leaderId()).filter(peer -> peer.description().getLeader());
     }
 
-    /**
-     * Calls another coordinator; empty if it is down, or of a release without forwarding. Blocks.
-     */
+    /** Calls another coordinator; empty if it is down. Blocks. */
     public Optional<Peer> reach(String peerId) {
         String address = addresses().get(peerId);
         ManagedChannel channel = address == null ? null : channel(address);
@@ -156,16 +151,12 @@ public final class CoordinatorPeers implements AutoCloseable {
                                     DescribePeerRequest.newBuilder()
                                             .setPass(passes.current())
                                             .build());
-            olderReleases.remove(peerId);
+
             return Optional.of(new Peer(description, channel))
                     .filter(peer -> peer.id().equals(peerId));
         } catch (StatusRuntimeException e) {
             LOG.debug("cannot forward to {}: {}", peerId, e.getMessage());
-            if (e.getStatus().getCode() == Status.Code.UNIMPLEMENTED) {
-                olderReleases.add(peerId);
-            } else {
-                olderReleases.remove(peerId);
-            }
+
             channel.resetConnectBackoff(); // which would grow to minutes
             return Optional.empty();
         }

@@ -421,10 +421,7 @@ public final class PoolStatusView {
         Map<String, String> settings = ModelDefaults.pairs(model.defaults());
         settings.putAll(
                 ModelReasoning.changes(
-                        state,
-                        model,
-                        liveness.holders(model.id()).values(),
-                        liveness.standings(state)));
+                        model, liveness.holders(model.id()).values(), liveness.standings(state)));
         return settings;
     }
 

@@ -18,7 +18,6 @@ import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.coordinator.routing.LatencyProbePlan;
 import coop.sahkar.coordinator.state.Exclusion;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
@@ -268,11 +267,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
         return unixMillis.getAsLong();
     }
 
-    private void admit(WorkerConnection connection, WorkerRecord announced) {
-        WorkerRecord worker =
-                log.state().cluster().level() < FeatureLevel.ON_DEMAND
-                        ? announced.withoutName()
-                        : announced;
+    private void admit(WorkerConnection connection, WorkerRecord worker) {
         try {
             if (refuseIfExcluded(log.state(), connection)) {
                 return;
@@ -610,7 +605,7 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
     private void sendNotices(Supplier<PoolStatus> status) {
         List<WorkerConnection> connections = connections();
         PoolState state = log.state();
-        if (connections.isEmpty() || state.cluster().level() < FeatureLevel.ON_DEMAND) {
+        if (connections.isEmpty()) {
             return;
         }
         PoolNotices notices = new PoolNotices(poolName(state), state.accounts(), status.get());
