@@ -2,7 +2,6 @@ package coop.sahkar.deploy.docs;
 
 import coop.sahkar.coordinator.gateway.access.AccessTable;
 import coop.sahkar.coordinator.gateway.access.Operation;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -10,8 +9,8 @@ import java.util.stream.Stream;
 final class AccessPage {
     private static final String HEADER =
             """
-            | operation | HTTP | gRPC | who may call it | a visitor sees | reason | level | runs on |
-            |---|---|---|---|---|---|---|---|
+            | operation | HTTP | gRPC | who may call it | a visitor sees | reason | runs on |
+            |---|---|---|---|---|---|---|
             """;
 
     private AccessPage() {}
@@ -39,9 +38,6 @@ final class AccessPage {
                                 ? operation.visitors().description()
                                 : "",
                         operation.reason().description(),
-                        operation.featureLevel() == FeatureLevel.NONE
-                                ? ""
-                                : String.valueOf(operation.featureLevel()),
                         operation.location().description())
                 .collect(Collectors.joining(" | ", "| ", " |\n"));
     }

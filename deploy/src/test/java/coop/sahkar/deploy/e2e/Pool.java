@@ -174,13 +174,17 @@ abstract class Pool implements AutoCloseable {
         return run(command.toArray(String[]::new)).strip();
     }
 
-    /** Waits until the log has this release's feature level; before that, some commands fail. */
+    /** Waits until the log has this release's feature level and a coordinator's address. */
     void awaitFeatures() {
         var cluster = ClusterGrpc.newBlockingStub(channel);
         await("the current feature level")
-                .until(() ->
-                        cluster.group(GroupRequest.getDefaultInstance()).getLevel()
-                                == FeatureLevel.SUPPORTED);
+                .until(
+                        () -> cluster.group(GroupRequest.getDefaultInstance()),
+                        group ->
+                                group.getLevel() == FeatureLevel.SUPPORTED
+                                        && group.getMembersList().stream()
+                                                .anyMatch(
+                                                        member -> !member.getGateway().isEmpty()));
     }
 
     /** The current ledger, with its postings. */

@@ -46,7 +46,7 @@ import org.junit.jupiter.api.io.TempDir;
 @SystemStage
 class RollingUpgradeIT {
     private static final String OUTPUT_LIMIT = "pool.default_answer_tokens=";
-    private static final int BASELINE_LEVEL = FeatureLevel.DONORS;
+
     private static final int STAGES = 2;
     private static final Pattern KEY = Pattern.compile("sk-sahkar-\\w+");
 
@@ -157,7 +157,7 @@ class RollingUpgradeIT {
         Distribution released =
                 current.of(ConfiguredPath.releasedOrSkip("the rolling upgrade of a serving pool"));
         startPool(released);
-        assertThat(machines.getFirst().group().getLevel()).isEqualTo(BASELINE_LEVEL);
+        assertThat(machines.getFirst().group().getLevel()).isEqualTo(FeatureLevel.BASELINE);
         try (InferenceClient client = InferenceClient.connect(gateways().toArray(String[]::new))) {
             String model = publish(client, publishOptions());
             FeatureRequests features =
@@ -205,7 +205,7 @@ class RollingUpgradeIT {
     private void step(
             AvailabilityMonitor timeline, InferenceClient client, String part, Executable upgrade)
             throws Exception {
-        assertThat(machines.getFirst().group().getLevel()).isEqualTo(BASELINE_LEVEL);
+        assertThat(machines.getFirst().group().getLevel()).isEqualTo(FeatureLevel.BASELINE);
         timeline.recordEvent(part + " is upgraded");
         assertDoesNotThrow(upgrade);
         awaitModelsReady(client);

@@ -20,8 +20,7 @@ class BaselineTest {
                     "governance/verifier/.*|.*/coordinator/(state/.*|log/.*|BackupRestorer\\.java)");
 
     /** The files that still check such a level. Remove each with its last check, and add none. */
-    private static final List<String> EXCEPTIONS =
-            List.of("AccessTable.java", "MemberRoutes.java", "Operation.java");
+    private static final List<String> EXCEPTIONS = List.of("MemberRoutes.java");
 
     @Test
     void onlyStoredDataNamesALevelUpToTheBaseline() throws IllegalAccessException {

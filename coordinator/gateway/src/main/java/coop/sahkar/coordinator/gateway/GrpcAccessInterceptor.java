@@ -84,9 +84,7 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
         if (nodes != null) {
             NodeName peer = ForwardedCallers.certificate(context).orElse(null);
             Status refusal = checkNode(context, peer, nodes);
-            if (refusal == null) {
-                refusal = operation.checkFeatureLevel(accounts).map(this::status).orElse(null);
-            }
+
             if (refusal != null) {
                 return close(call, refusal);
             }
@@ -220,8 +218,6 @@ final class GrpcAccessInterceptor implements ServerInterceptor {
                             .withDescription(problem.message());
             case Denial.Forbidden(String message, var _) ->
                     Status.PERMISSION_DENIED.withDescription(message);
-            case Denial.Unsupported(String message) ->
-                    Status.INVALID_ARGUMENT.withDescription(message);
         };
     }
 

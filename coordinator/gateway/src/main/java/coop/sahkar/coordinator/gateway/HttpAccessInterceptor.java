@@ -129,8 +129,6 @@ record HttpAccessInterceptor(Requesters requesters, Forwarder forwarder)
                     asksForKey
                             ? dialect.errorResponse(Problem.of(Problem.Kind.UNAUTHORIZED, message))
                             : OpenAiErrors.forbidden(message, "");
-            case Denial.Unsupported(String message) ->
-                    dialect.errorResponse(Problem.of(Problem.Kind.INVALID_REQUEST, message));
         };
     }
 

@@ -31,7 +31,6 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.core.TrustedProxies;
 import coop.sahkar.coordinator.gateway.http.MethodRouter;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
@@ -778,27 +777,6 @@ class AccessTableTest {
                                         "role: NODE_ROLE_WORKER id: 'barn-gecko' reason: '%s'"
                                                 .formatted(reason)));
         return requests;
-    }
-
-    @Test
-    void aPoolBelowARowsFeatureLevelRefusesTheOperation() {
-        try (GatewayFixture old = new GatewayFixture();
-                OperationClient host =
-                        new OperationClient(
-                                old.gateway.url(), Transport.OPEN, null, ScriptedPool.HOST_KEY)) {
-            String key =
-                    host.ok("POST", "/v1/keys", Map.of("account", "omar", "role", "operator"))
-                            .get("secret")
-                            .stringValue();
-            host.header("authorization", "Bearer " + key);
-            assertThat(ENDPOINTS)
-                    .filteredOn(endpoint -> endpoint.row().featureLevel() > FeatureLevel.NONE)
-                    .isNotEmpty()
-                    .allSatisfy(endpoint ->
-                            assertThat(call(host, endpoint, "unknown", false).getFirst().body())
-                                    .as(endpoint.name())
-                                    .contains("Not every coordinator of the pool supports"));
-        }
     }
 
     @Test

@@ -35,7 +35,6 @@ import static coop.sahkar.coordinator.gateway.access.VisitorView.NAMES_OR_OWN;
 
 import com.linecorp.armeria.common.HttpMethod;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.CaKeyGrpc;
 import coop.sahkar.proto.v1.ClusterGrpc;
@@ -108,10 +107,7 @@ public final class AccessTable {
                     row("Count a response's input tokens", USER)
                             .at(OWNER)
                             .post("/v1/responses/input_tokens"),
-                    row("Report a response", USER)
-                            .at(OWNER)
-                            .post("/v1/reports")
-                            .level(FeatureLevel.GUESTS),
+                    row("Report a response", USER).at(OWNER).post("/v1/reports"),
                     row("Read or delete a stored response", USER)
                             .at(OWNER)
                             .get("/v1/responses/{id}")
@@ -192,22 +188,18 @@ public final class AccessTable {
                     row("Sign up", ANYONE).at(PREFER_LEADER).post("/v1/signup", "/v1/signup/check"),
                     row("Recover a guest's account", ANYONE)
                             .at(PREFER_LEADER)
-                            .post("/v1/signup/recover")
-                            .level(FeatureLevel.GUESTS),
+                            .post("/v1/signup/recover"),
                     row("Describe the caller", USER).get("/v1/account").despiteSuspension(),
                     row("Renew a guest's recovery code", PERSON)
                             .at(PREFER_LEADER)
-                            .post("/v1/account/recovery-code")
-                            .level(FeatureLevel.GUESTS),
+                            .post("/v1/account/recovery-code"),
                     row("Delete a guest's own account", PERSON)
                             .at(PREFER_LEADER)
-                            .delete("/v1/account")
-                            .level(FeatureLevel.GUESTS),
+                            .delete("/v1/account"),
                     row("Set a public name, apply for membership", ACCOUNT_HOLDER)
                             .at(PREFER_LEADER)
                             .post("/v1/account/public-name", "/v1/account/application")
-                            .delete("/v1/account/public-name", "/v1/account/application")
-                            .level(FeatureLevel.DONORS),
+                            .delete("/v1/account/public-name", "/v1/account/application"),
                     row("List own keys and machines", PERSON)
                             .get(
                                     "/v1/account/keys",
@@ -222,15 +214,13 @@ public final class AccessTable {
                     row("Add an own machine", PERSON)
                             .at(CA_KEY_HOLDER)
                             .post("/v1/account/machines")
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.SIGNUP),
+                            .reason(OPTIONAL),
                     row("Remove an own machine", PERSON)
                             .delete("/v1/account/machines/{id}")
                             .reason(OPTIONAL),
                     row("Claim a machine's credits", PERSON)
                             .post("/v1/account/machines/{id}/claim")
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.RECORD),
+                            .reason(OPTIONAL),
                     row("List keys", PERSON_OR_HOST)
                             .get("/v1/keys")
                             .grpc(AccountsGrpc.getListKeysMethod())
@@ -257,8 +247,7 @@ public final class AccessTable {
                             .at(PREFER_LEADER)
                             .post("/v1/invitations")
                             .forbidden(ONLY_INVITERS)
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.SIGNUP),
+                            .reason(OPTIONAL),
                     row("Revoke an invitation", INVITER)
                             .delete("/v1/invitations/{id}")
                             .forbidden(ONLY_INVITERS)
@@ -281,22 +270,19 @@ public final class AccessTable {
                             .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys")
                             .despiteSuspension()
-                            .forbidden("Only a member's API key registers a signing key; {caller}.")
-                            .level(FeatureLevel.RECORD),
+                            .forbidden(
+                                    "Only a member's API key registers a signing key; {caller}."),
                     row("Name an own device", MEMBER)
                             .at(PREFER_LEADER)
                             .post("/v1/account/signing-keys/{id}")
                             .despiteSuspension()
-                            .forbidden("Only a member's API key names a device; {caller}.")
-                            .level(FeatureLevel.DEVICE_NAMES),
+                            .forbidden("Only a member's API key names a device; {caller}."),
                     row("Submit a signed statement", ANYONE)
                             .at(PREFER_LEADER)
-                            .post("/v1/statements")
-                            .level(FeatureLevel.RECORD),
+                            .post("/v1/statements"),
                     row("Find the accounts of a signing key", ANYONE)
                             .at(PREFER_LEADER)
-                            .post("/v1/signing-keys/lookup")
-                            .level(FeatureLevel.RECORD),
+                            .post("/v1/signing-keys/lookup"),
                     row("List proposals", USER).get("/v1/proposals").despiteSuspension(),
                     row("List proposals", ANYONE)
                             .grpc(AccountsGrpc.getListProposalsMethod())
@@ -306,14 +292,12 @@ public final class AccessTable {
                             .post("/v1/proposals")
                             .despiteSuspension()
                             .grpc(AccountsGrpc.getProposeMethod())
-                            .reason(REQUIRED)
-                            .level(FeatureLevel.VOTES),
+                            .reason(REQUIRED),
                     row("Vote without a signing key", VOTER)
                             .at(PREFER_LEADER)
                             .post("/v1/proposals/{id}/vote")
                             .despiteSuspension()
-                            .grpc(AccountsGrpc.getVoteMethod())
-                            .level(FeatureLevel.VOTES),
+                            .grpc(AccountsGrpc.getVoteMethod()),
                     row("Read the policy's settings", USER)
                             .get("/v1/policy/settings")
                             .despiteSuspension(),
@@ -349,28 +333,23 @@ public final class AccessTable {
                             .post("/v1/models/{id}/withdrawal")
                             .delete("/v1/models/{id}/withdrawal")
                             .grpc(AccountsGrpc.getGiveNoticeMethod())
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.NOTICES),
+                            .reason(OPTIONAL),
                     forOperators("Pin a model", "pins a model")
                             .post("/v1/models/{id}/pin")
                             .delete("/v1/models/{id}/pin")
                             .grpc(AccountsGrpc.getSetPinnedMethod())
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.ON_DEMAND),
+                            .reason(OPTIONAL),
                     forOperators("Set a model's defaults", "sets a model's defaults")
                             .post("/v1/models/{id}/defaults")
                             .delete("/v1/models/{id}/defaults")
                             .grpc(AccountsGrpc.getChangeDefaultsMethod())
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.MODEL_DEFAULTS),
+                            .reason(OPTIONAL),
                     forOperators("Set a draft model", "sets a draft model")
                             .grpc(AccountsGrpc.getSetDraftModelMethod())
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.DRAFT_MODELS),
+                            .reason(OPTIONAL),
                     forOperators("Set a context length", "sets a model's context length")
                             .grpc(AccountsGrpc.getSetContextLengthMethod())
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.SHARING),
+                            .reason(OPTIONAL),
                     forOperators("Publish from the coordinator", "publishes models")
                             .at(OWNER)
                             .get("/v1/publications")
@@ -380,13 +359,11 @@ public final class AccessTable {
                             .post("/v1/workers/{id}/exclusion")
                             .delete("/v1/workers/{id}/exclusion")
                             .grpc(AccountsGrpc.getExcludeWorkerMethod())
-                            .reason(FOR_EXCLUSION)
-                            .level(FeatureLevel.AUDITS),
+                            .reason(FOR_EXCLUSION),
                     forOperators("Forget a worker", "excludes or readmits workers")
                             .delete("/v1/workers/{id}")
                             .grpc(AccountsGrpc.getForgetWorkerMethod())
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.AUDITS),
+                            .reason(OPTIONAL),
                     forOperators("Run diagnostics", "runs diagnostics")
                             .at(OWNER)
                             .get("/v1/findings"),
@@ -405,36 +382,30 @@ public final class AccessTable {
                     forOperators("Suspend accounts", "suspends accounts")
                             .at(PREFER_LEADER)
                             .post("/v1/people/suspend")
-                            .reason(REQUIRED)
-                            .level(FeatureLevel.GUESTS),
+                            .reason(REQUIRED),
                     forOperators("Admit guests while operators decide", "admits guests")
                             .at(PREFER_LEADER)
                             .post("/v1/people/admit")
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.GUESTS),
+                            .reason(OPTIONAL),
                     forOperators("Reinstate or delete accounts", "reinstates or deletes accounts")
                             .at(PREFER_LEADER)
                             .post("/v1/people/reinstate", "/v1/people/delete")
-                            .reason(FOR_OTHERS_IF_MEMBERS_DECIDE)
-                            .level(FeatureLevel.GUESTS),
+                            .reason(FOR_OTHERS_IF_MEMBERS_DECIDE),
                     forOperators(
                                     "Block addresses, start a lockdown",
                                     "blocks addresses or starts a lockdown")
                             .at(PREFER_LEADER)
                             .post("/v1/blocks", "/v1/lockdown")
-                            .reason(REQUIRED)
-                            .level(FeatureLevel.GUESTS),
+                            .reason(REQUIRED),
                     forOperators("Lift a block, end a lockdown", "lifts a block or ends a lockdown")
                             .at(PREFER_LEADER)
                             .delete("/v1/blocks/{id}", "/v1/lockdown")
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.GUESTS),
+                            .reason(OPTIONAL),
                     forOperators("Set or remove the notice", "sets the notice")
                             .at(PREFER_LEADER)
                             .post("/v1/notice")
                             .delete("/v1/notice")
-                            .reason(OPTIONAL)
-                            .level(FeatureLevel.GUESTS),
+                            .reason(OPTIONAL),
                     forOperators(
                                     "Read blocks, the lockdown and reports",
                                     "reads blocks, the lockdown and reports")

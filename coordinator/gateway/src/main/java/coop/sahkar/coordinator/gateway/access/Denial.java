@@ -13,7 +13,4 @@ public sealed interface Denial {
      * @param asksForKey whether HTTP responds with 401 instead of 403
      */
     record Forbidden(String message, boolean asksForKey) implements Denial {}
-
-    /** The pool's feature level is too low. */
-    record Unsupported(String message) implements Denial {}
 }

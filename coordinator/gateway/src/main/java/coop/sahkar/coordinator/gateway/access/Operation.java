@@ -5,7 +5,6 @@ import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator.Result;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.proto.Problem;
 import io.grpc.MethodDescriptor;
 import java.util.ArrayList;
@@ -19,7 +18,6 @@ import java.util.Optional;
  * @param forbiddenMessage the error for a caller without the permission; {@code {caller}} stands
  *     for the caller's name and role
  * @param hiddenMessage the error for a visitor who may not see the response
- * @param featureLevel the level that the pool needs; services check what only some arguments need
  * @param location which coordinator runs it
  * @param despiteSuspension whether a suspended caller may use it
  */
@@ -32,7 +30,6 @@ public record Operation(
         VisitorView visitors,
         String hiddenMessage,
         ReasonRule reason,
-        int featureLevel,
         Location location,
         boolean despiteSuspension) {
 
@@ -51,14 +48,13 @@ public record Operation(
         }
     }
 
-    /** Checks the API key, the role, the visibility and the feature level, in that order. */
+    /** Checks the API key, the role and the visibility, in that order. */
     public Optional<Denial> check(Requester requester, AccountService accounts) {
         return checkPermission(requester, accounts)
                 .or(() ->
                         visitors.refuses(requester)
                                 ? Optional.of(hidden(requester))
-                                : Optional.empty())
-                .or(() -> checkFeatureLevel(accounts));
+                                : Optional.empty());
     }
 
     private Optional<Denial> checkPermission(Requester requester, AccountService accounts) {
@@ -118,22 +114,7 @@ public record Operation(
         return new Denial.Forbidden(forbiddenMessage.replace("{caller}", description), asksForKey);
     }
 
-    /** Refuses unless every coordinator supports the operation. */
-    public Optional<Denial> checkFeatureLevel(AccountService accounts) {
-        if (featureLevel == FeatureLevel.NONE
-                || accounts.localState().cluster().level() >= featureLevel) {
-            return Optional.empty();
-        }
-        return Optional.of(
-                new Denial.Unsupported(
-                        "Not every coordinator of the pool supports %s; upgrade them to this release first, and wait a moment."
-                                .formatted(
-                                        featureLevel == FeatureLevel.NOTICES
-                                                ? "withdrawing a model with notice"
-                                                : "this yet")));
-    }
-
-    /** Builds a row. By default, visitors see labels, and neither reason nor level is needed. */
+    /** Builds a row. By default, visitors see labels, and no reason is needed. */
     static final class Builder {
         private final String title;
         private final Permission permission;
@@ -143,7 +124,6 @@ public record Operation(
         private VisitorView visitors = VisitorView.LABELS;
         private String hiddenMessage = KEY_REQUIRED;
         private ReasonRule reason = ReasonRule.NONE;
-        private int featureLevel = FeatureLevel.NONE;
         private Location location = Location.LOCAL;
         private boolean despiteSuspension;
 
@@ -204,11 +184,6 @@ public record Operation(
             return this;
         }
 
-        Builder level(int level) {
-            featureLevel = level;
-            return this;
-        }
-
         Builder at(Location where) {
             location = where;
             return this;
@@ -230,7 +205,6 @@ public record Operation(
                     visitors,
                     hiddenMessage,
                     reason,
-                    featureLevel,
                     location,
                     despiteSuspension);
         }

@@ -150,7 +150,7 @@ public final class Problems {
     public static Problem notLeader() {
         return new Problem(
                 Problem.Kind.NOT_LEADER,
-                "The leader tracks usage, but cannot be reached or runs an older release; try again soon, or check 'sahkar coordinator status'.",
+                "The leader tracks usage, but cannot be reached; try again soon, or check 'sahkar coordinator status'.",
                 "",
                 1_000);
     }

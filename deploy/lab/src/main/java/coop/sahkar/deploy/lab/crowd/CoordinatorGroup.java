@@ -2,7 +2,6 @@ package coop.sahkar.deploy.lab.crowd;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.cluster.ClusterClient;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.deploy.cli.support.Endpoint;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.deploy.server.demo.NodeProcess;
@@ -72,11 +71,10 @@ final class CoordinatorGroup implements AutoCloseable {
         processes.add(
                 NodeProcess.coordinator(launcher, "c" + processes.size(), arguments, folder, null));
         start(processes.size() - 1);
-        // A new pool listens before it has raised its level, and refuses some settings until then.
+        // A new pool listens before it has announced its address, which invitations contain.
         ClusterClient cluster = new ClusterClient(addresses.getFirst(), transport(), Time.system());
         Polling.until(
-                "the pool's feature level",
-                () -> cluster.group().getLevel() == FeatureLevel.SUPPORTED);
+                "the pool's address", () -> !cluster.group().getMembers(0).getGateway().isEmpty());
     }
 
     /** Enrols a worker, as its own process would. */
