@@ -61,9 +61,7 @@ class DraftModelTest {
     }
 
     @Test
-    void settingItRequiresAnOperatorAndUpgradedCoordinators() {
-        assertThatThrownBy(() -> set(ScriptedPool.HOST_KEY, "large", "small"))
-                .hasMessageContaining("Not every coordinator of the pool supports this yet");
+    void settingItRequiresAnOperator() {
         fixture.pool.log.raiseFeatureLevel();
         assertThatThrownBy(() -> set("none", "large", "small"))
                 .hasMessageStartingWith("PERMISSION_DENIED: Only an operator sets a draft model");

@@ -51,6 +51,10 @@ class ForwardingTest {
     private static final Set<String> PER_NODE_BODIES =
             Set.of("GET /metrics", "GET /health/reachability", "Cluster/Group", "GET /v1/backup");
 
+    /** Either worker may be a request's head. A name still differs from a visitor's label. */
+    private static final Pattern FAILED_HEAD =
+            Pattern.compile("(Worker (?:Wombat)?)[0-9a-f]+ aborted");
+
     @TempDir private Path directory;
 
     @Test
@@ -126,6 +130,7 @@ class ForwardingTest {
                 .map(text -> text.replaceAll("\\s+", " "))
                 .map(text -> VARYING_FIELD.matcher(text).replaceAll("$1"))
                 .map(text -> NEW_ID.matcher(text).replaceAll("$1"))
+                .map(text -> FAILED_HEAD.matcher(text).replaceAll("$1"))
                 .collect(Collectors.joining(" "));
     }
 
