@@ -17,6 +17,7 @@ import coop.sahkar.model.store.publish.LocalModel;
 import coop.sahkar.model.store.publish.Publication;
 import coop.sahkar.model.store.publish.PublishOptions;
 import coop.sahkar.model.store.publish.Publisher;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.v1.CoordinatorMessage;
@@ -36,6 +37,7 @@ import java.net.InetSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -199,7 +201,7 @@ class RelayedPublisherIT {
             requests = service.attach(replies);
         }
         WorkerHello.Builder hello =
-                pool.status().getWorkers(0).getHello().toBuilder()
+                Capabilities.announce(pool.status().getWorkers(0).getHello().toBuilder(), Set.of())
                         .setProtocol(ProtocolVersions.ours())
                         .setWorkerId(REMOTE_WORKER)
                         .setMemoryBytes(1)
