@@ -51,10 +51,6 @@ class ForwardingTest {
     private static final Set<String> PER_NODE_BODIES =
             Set.of("GET /metrics", "GET /health/reachability", "Cluster/Group", "GET /v1/backup");
 
-    /** Either worker may be a request's head. A name still differs from a visitor's label. */
-    private static final Pattern FAILED_HEAD =
-            Pattern.compile("(Worker (?:Wombat)?)[0-9a-f]+ aborted");
-
     @TempDir private Path directory;
 
     @Test
@@ -130,8 +126,21 @@ class ForwardingTest {
                 .map(text -> text.replaceAll("\\s+", " "))
                 .map(text -> VARYING_FIELD.matcher(text).replaceAll("$1"))
                 .map(text -> NEW_ID.matcher(text).replaceAll("$1"))
-                .map(text -> FAILED_HEAD.matcher(text).replaceAll("$1"))
+                .map(ForwardingTest::withAnyRoute)
                 .collect(Collectors.joining(" "));
+    }
+
+    /**
+     * Each worker has a spare of the other's layers, so routes differ by chance. Ids, names and
+     * labels stay distinct from one another.
+     */
+    private static String withAnyRoute(String text) {
+        if (!text.contains(" route {") && !text.contains(" aborted the call")) {
+            return text;
+        }
+        return text.replaceAll(String.join("|", AccessTestPool.WORKERS), "ID")
+                .replaceAll("Wombat\\d", "NAME")
+                .replaceAll("(?<=Worker |worker_id: \")[0-9a-f]{8}\\b", "LABEL");
     }
 
     @Test
