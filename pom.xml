@@ -74,43 +74,43 @@
         <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
         <failsafe.failIfNoSpecifiedTests>false</failsafe.failIfNoSpecifiedTests>
 
-        <grpc.version>1.85.1</grpc.version>
+        <grpc.version>1.86.0</grpc.version>
         <!-- The last release with a native executable of the generator. -->
         <protoc-gen-grpc.version>1.83.1</protoc-gen-grpc.version>
-        <protobuf.version>4.36.2</protobuf.version>
+        <protobuf.version>4.37.1</protobuf.version>
         <ratis.version>3.3.0</ratis.version>
         <armeria.version>1.36.0</armeria.version>
-        <jackson.version>3.2.4</jackson.version>
+        <jackson.version>3.3.1</jackson.version>
         <!-- What Jackson 3 needs; others would bring an older one. -->
-        <jackson-annotations.version>2.22</jackson-annotations.version>
+        <jackson-annotations.version>2.23</jackson-annotations.version>
         <bouncycastle.version>1.87</bouncycastle.version>
-        <acme4j.version>4.0.0</acme4j.version>
+        <acme4j.version>5.1.0</acme4j.version>
         <commons-compress.version>1.28.0</commons-compress.version>
-        <twelvemonkeys.version>3.15.0</twelvemonkeys.version>
-        <jmdns.version>3.6.5</jmdns.version>
-        <zxing.version>3.5.4</zxing.version>
-        <oshi.version>7.5.0</oshi.version>
+        <twelvemonkeys.version>3.15.3</twelvemonkeys.version>
+        <jmdns.version>3.6.6</jmdns.version>
+        <zxing.version>3.6.0</zxing.version>
+        <oshi.version>7.9.2</oshi.version>
         <portmapper.version>2.0.6</portmapper.version>
         <commons-collections.version>4.6.0</commons-collections.version>
-        <commons-io.version>2.20.0</commons-io.version>
-        <commons-lang.version>3.18.0</commons-lang.version>
-        <micrometer.version>1.17.2</micrometer.version>
-        <opentelemetry.version>1.62.0</opentelemetry.version>
-        <guava.version>33.6.0-jre</guava.version>
+        <commons-io.version>2.22.0</commons-io.version>
+        <commons-lang.version>3.22.0</commons-lang.version>
+        <micrometer.version>1.18.1</micrometer.version>
+        <opentelemetry.version>1.69.1</opentelemetry.version>
+        <guava.version>33.8.0-jre</guava.version>
         <slf4j.version>2.0.20</slf4j.version>
-        <logback.version>1.6.6</logback.version>
+        <logback.version>1.6.10</logback.version>
         <llama.version>4.2.0</llama.version>
         <picocli.version>4.7.7</picocli.version>
-        <jline.version>4.4.6</jline.version>
+        <jline.version>4.7.1</jline.version>
         <progressbar.version>0.10.2</progressbar.version>
         <jspecify.version>1.0.1</jspecify.version>
         <junit.version>6.1.3</junit.version>
         <assertj.version>3.27.7</assertj.version>
-        <awaitility.version>4.3.0</awaitility.version>
-        <archunit.version>1.5.0</archunit.version>
-        <openai-java.version>4.101.0</openai-java.version>
-        <anthropic-java.version>3.12.0</anthropic-java.version>
-        <langchain4j.version>1.19.0</langchain4j.version>
+        <awaitility.version>4.4.1</awaitility.version>
+        <archunit.version>1.5.1</archunit.version>
+        <openai-java.version>4.111.0</openai-java.version>
+        <anthropic-java.version>3.27.0</anthropic-java.version>
+        <langchain4j.version>1.26.0</langchain4j.version>
         <snakeyaml.version>2.7</snakeyaml.version>
         <testcontainers.version>2.0.5</testcontainers.version>
         <json-schema-validator.version>3.0.9</json-schema-validator.version>
@@ -267,17 +267,17 @@
             <dependency>
                 <groupId>org.webjars.npm</groupId>
                 <artifactId>preact</artifactId>
-                <version>10.27.2</version>
+                <version>10.28.0</version>
             </dependency>
             <dependency>
                 <groupId>org.webjars.npm</groupId>
                 <artifactId>marked</artifactId>
-                <version>16.1.1</version>
+                <version>18.1.3</version>
             </dependency>
             <dependency>
                 <groupId>org.webjars.npm</groupId>
                 <artifactId>dompurify</artifactId>
-                <version>3.2.6</version>
+                <version>3.4.6</version>
             </dependency>
             <dependency>
                 <groupId>org.webjars.npm</groupId>
@@ -474,12 +474,12 @@
             <dependency>
                 <groupId>com.microsoft.playwright</groupId>
                 <artifactId>playwright</artifactId>
-                <version>1.62.0</version>
+                <version>1.66.1</version>
             </dependency>
             <dependency>
                 <groupId>com.deque.html.axe-core</groupId>
                 <artifactId>playwright</artifactId>
-                <version>4.10.2</version>
+                <version>4.11.3</version>
             </dependency>
             <dependency>
                 <groupId>com.networknt</groupId>
@@ -585,7 +585,7 @@
                     <plugin>
                         <groupId>org.apache.maven.plugins</groupId>
                         <artifactId>maven-source-plugin</artifactId>
-                        <version>3.4.0</version>
+                        <version>3.5.0</version>
                         <executions>
                             <execution>
                                 <goals>
@@ -612,7 +612,7 @@
                     <plugin>
                         <groupId>org.apache.maven.plugins</groupId>
                         <artifactId>maven-deploy-plugin</artifactId>
-                        <version>3.1.4</version>
+                        <version>3.2.0</version>
                     </plugin>
                 </plugins>
             </build>
@@ -696,7 +696,7 @@
                 <plugin>
                     <groupId>org.apache.maven.plugins</groupId>
                     <artifactId>maven-jar-plugin</artifactId>
-                    <version>3.5.0</version>
+                    <version>3.5.1</version>
                     <configuration>
                         <archive>
                             <manifest>
@@ -708,7 +708,7 @@
                 <plugin>
                     <groupId>org.apache.maven.plugins</groupId>
                     <artifactId>maven-surefire-plugin</artifactId>
-                    <version>3.6.1</version>
+                    <version>3.7.0</version>
                     <configuration>
                         <argLine>${test.jvm.args}</argLine>
                         <trimStackTrace>true</trimStackTrace>
@@ -729,7 +729,7 @@
                 <plugin>
                     <groupId>org.apache.maven.plugins</groupId>
                     <artifactId>maven-failsafe-plugin</artifactId>
-                    <version>3.6.1</version>
+                    <version>3.7.0</version>
                     <configuration>
                         <argLine>${test.jvm.args}</argLine>
                         <trimStackTrace>true</trimStackTrace>
@@ -762,12 +762,12 @@
                 <plugin>
                     <groupId>io.github.ascopes</groupId>
                     <artifactId>protobuf-maven-plugin</artifactId>
-                    <version>5.1.11</version>
+                    <version>5.1.14</version>
                 </plugin>
                 <plugin>
                     <groupId>com.diffplug.spotless</groupId>
                     <artifactId>spotless-maven-plugin</artifactId>
-                    <version>3.11.0</version>
+                    <version>3.12.0</version>
                     <configuration>
                         <java>
                             <googleJavaFormat>
@@ -797,7 +797,7 @@
             <plugin>
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-enforcer-plugin</artifactId>
-                <version>3.6.2</version>
+                <version>3.8.0</version>
                 <executions>
                     <execution>
                         <goals>

@@ -170,7 +170,7 @@
             <plugin>
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-antrun-plugin</artifactId>
-                <version>3.1.0</version>
+                <version>3.2.0</version>
                 <executions>
                     <!-- The assembly only adds: a library of another version would stay beside the new one. What
                          'sahkar prepare' has recorded is good for one build only, and knows which. Picocli comes as
@@ -253,7 +253,7 @@
             <plugin>
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-assembly-plugin</artifactId>
-                <version>3.7.1</version>
+                <version>3.8.0</version>
                 <executions>
                     <!-- The same files twice: unpacked as target/sahkar, and packed with a top folder. -->
                     <execution>

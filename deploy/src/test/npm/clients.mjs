@@ -496,7 +496,7 @@ async function run(client, cases) {
   }
 }
 
-await run('openai 6.30.1 (npm)', OPENAI);
-await run('ai 6.0.326 (npm)', AI_SDK);
+await run('openai 7.83.0 (npm)', OPENAI);
+await run('ai 7.1.27 (npm)', AI_SDK);
 await run('ollama 0.6.4 (npm)', OLLAMA);
 await run('@anthropic-ai/sdk 1.25.0 (npm)', ANTHROPIC);

@@ -26,7 +26,7 @@ import java.util.Map;
 
 /** Compatibility cases for Anthropic's official Java SDK. */
 final class AnthropicJavaCases implements AutoCloseable {
-    static final String CLIENT = "anthropic-java 3.12.0";
+    static final String CLIENT = "anthropic-java 3.27.0";
     private static final String MESSAGES = "/v1/messages";
     private static final String QUESTION = "What is a worker?";
     private static final Tool READ =

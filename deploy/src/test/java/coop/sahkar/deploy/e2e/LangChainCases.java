@@ -37,7 +37,7 @@ import tools.jackson.databind.ObjectMapper;
 
 /** Test cases for LangChain4j's OpenAI client. */
 final class LangChainCases {
-    static final String CLIENT = "langchain4j-open-ai 1.19.0";
+    static final String CLIENT = "langchain4j-open-ai 1.26.0";
     private static final String CHAT = "/v1/chat/completions";
     private static final ChatMessage QUESTION = UserMessage.from("What is a worker?");
     private static final ObjectMapper JSON = new ObjectMapper();

@@ -32,7 +32,7 @@ import java.util.List;
 
 /** Test cases for OpenAI's official Java library. */
 final class OpenAiJavaCases implements AutoCloseable {
-    static final String CLIENT = "openai-java 4.101.0";
+    static final String CLIENT = "openai-java 4.111.0";
     private static final String CHAT = "/v1/chat/completions";
     private static final String RESPONSES = "/v1/responses";
     private static final String QUESTION = "What is a worker?";
