@@ -65,7 +65,6 @@ public final class PageFiles {
         "markdown.js",
         "membership.js",
         "message.js",
-        "recovery.js",
         "requests.js",
         "response.js",
         "ring.js",
@@ -109,6 +108,7 @@ public final class PageFiles {
         "qr.js",
         "record-entry.js",
         "record.js",
+        "recovery.js",
         "snippets.js",
         "tabs.js",
         "usage.js"

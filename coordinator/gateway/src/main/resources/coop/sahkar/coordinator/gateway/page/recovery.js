@@ -5,13 +5,11 @@ import { Copyable, download, section } from "./controls.js";
 import { t } from "./i18n.js";
 import { h, useEffect, useState } from "./lib.js";
 import { ConfirmButton, useAction } from "./requests.js";
-import { deriveKey, formatRecoveryCode, generateSeed, pinOf } from "./seed.js";
+import { deriveKey, formatRecoveryCode, GUEST_CODE_PREFIX, generateSeed, pinOf } from "./seed.js";
 import { currentSigner, requestPersistence, submitAs } from "./signing.js";
 
 /** @typedef {import("./membership.js").Membership} Membership */
 /** @typedef {{ code: string, name: string, baseUrl: string, pin?: string }} NewCode */
-
-export const GUEST_CODE_PREFIX = "sahkar-guest-";
 
 /**
  * Registers the key of a new seed, in place of the member's earlier one of that kind.

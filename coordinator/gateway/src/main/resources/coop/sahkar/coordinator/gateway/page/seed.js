@@ -6,6 +6,8 @@ import { ALGORITHM, base64url, describeKey, fromBase64, hex } from "./signing.js
 /** @typedef {Uint8Array<ArrayBuffer>} Seed */
 /** @typedef {[x: bigint, y: bigint]} Point */
 
+export const GUEST_CODE_PREFIX = "sahkar-guest-";
+
 const SEED_BYTES = 16;
 const CHECKSUM_BYTES = 4;
 const CODE_CHARS = 32;

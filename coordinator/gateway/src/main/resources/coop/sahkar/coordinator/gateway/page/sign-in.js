@@ -4,9 +4,8 @@ import { HowToJoin } from "./about.js";
 import { getApiKey, isValidKey, postAnonymously, setApiKey } from "./api.js";
 import { bidiIsolate, t } from "./i18n.js";
 import { focusOnMount, h, useEffect, useState } from "./lib.js";
-import { GUEST_CODE_PREFIX, NewRecoveryCode } from "./recovery.js";
 import { LocalError, useAction } from "./requests.js";
-import { deriveKey, findRecoveryCode } from "./seed.js";
+import { deriveKey, findRecoveryCode, GUEST_CODE_PREFIX } from "./seed.js";
 import {
   CAN_SIGN,
   createDeviceKey,
@@ -80,9 +79,7 @@ async function resolveCredential(entered) {
 /** @param {{ about: import("./about.js").About | null, onClose: () => void }} props */
 function SignInForm({ about, onClose }) {
   const action = useAction();
-  const [renewed, setRenewed] = useState(
-    /** @type {import("./recovery.js").NewCode | null} */ (null),
-  );
+  const [renewed, setRenewed] = useState(/** @type {import("./lib.js").Children} */ (null));
   const [names, setNames] = useState(/** @type {string[]} */ ([]));
   useEffect(() => {
     findSigners().then(
@@ -106,12 +103,22 @@ function SignInForm({ about, onClose }) {
   // Using a guest's code replaces it, so the prompt stays open to show the new one.
   const recoverGuest = (/** @type {string} */ code) =>
     action.run(async () => {
+      // The module loads first, so that a failed download cannot lose the new code.
+      const { NewRecoveryCode } = await import("./recovery.js");
       const recovered = await postAnonymously("v1/signup/recover", { code });
-      setRenewed({
+      const created = {
         code: recovered.recovery_code,
         name: recovered.account,
         baseUrl: about?.base_url ?? location.origin,
-      });
+      };
+      setRenewed([
+        h(
+          "p",
+          { tabIndex: -1, ref: focusOnMount },
+          h("strong", {}, t("guestRecovered", { name: bidiIsolate(created.name) })),
+        ),
+        h(NewRecoveryCode, { created, onSaved: onClose }),
+      ]);
       signIn(recovered.key);
     });
   const onSubmit = (/** @type {any} */ event) => {
@@ -127,16 +134,7 @@ function SignInForm({ about, onClose }) {
     }
   };
   if (renewed) {
-    return h(
-      "section",
-      { class: "key-prompt", "aria-label": t("keyEnter") },
-      h(
-        "p",
-        { tabIndex: -1, ref: focusOnMount },
-        h("strong", {}, t("guestRecovered", { name: bidiIsolate(renewed.name) })),
-      ),
-      h(NewRecoveryCode, { created: renewed, onSaved: onClose }),
-    );
+    return h("section", { class: "key-prompt", "aria-label": t("keyEnter") }, renewed);
   }
   return h(
     "form",
