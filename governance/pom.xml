@@ -16,5 +16,10 @@
             <groupId>coop.sahkar</groupId>
             <artifactId>sahkar-proto</artifactId>
         </dependency>
+        <!-- The administrative replies. -->
+        <dependency>
+            <groupId>tools.jackson.core</groupId>
+            <artifactId>jackson-databind</artifactId>
+        </dependency>
     </dependencies>
 </project>

@@ -9,6 +9,7 @@ import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.governance.reply.PoolReplies.Installer;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.Joining;
@@ -109,7 +110,7 @@ class FounderLossIT {
 
     private void checkInstallCommand() {
         PoolHttp http = SavedAccount.load(scratch.resolve("asha/account")).orElseThrow().http();
-        assertThat(http.get("/v1/installer").path("sh").asString())
+        assertThat(http.get("/v1/installer", Installer.class).commands().sh())
                 .contains("https://%s:%d/install.sh".formatted(NAME, port));
         assertThat(http.joinToken(Role.WORKER).coordinators()).contains(address(2), address(3));
     }

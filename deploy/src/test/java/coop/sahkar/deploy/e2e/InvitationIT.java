@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.governance.reply.AccountReplies.OwnMachine;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
@@ -129,7 +130,8 @@ class InvitationIT {
                     .contains("belongs to the account asha-devi", "--owner bela is ignored");
             assertThat(coordinator.pool().state().accountOf("w1")).isEqualTo("asha-devi");
             assertThat(succeed("asha", "status", "-v")).contains("owner asha-devi: w1");
-            assertThat(account("asha").http().get("/v1/account/machines").findValuesAsString("id"))
+            assertThat(account("asha").http().list("/v1/account/machines", OwnMachine.class))
+                    .map(OwnMachine::id)
                     .containsExactly("w1");
             account("asha").http().delete("/v1/account/machines/w1");
             assertThat(coordinator.pool().state().members().revoked()).hasSize(1);

@@ -19,6 +19,8 @@ import coop.sahkar.deploy.server.demo.Distribution;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.governance.reply.AccountReplies.NewOwnKey;
+import coop.sahkar.governance.reply.AccountReplies.OwnKey;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.proto.tls.JoinToken;
@@ -94,7 +96,8 @@ class MemberIT {
         assertThat(succeed("chen", "member", "list")).containsPattern("chen +yes +no +2");
 
         String oldKey = account("asha").key();
-        String keyId = account("asha").http().get("/v1/account/keys").at("/data/0/id").asString();
+        String keyId =
+                account("asha").http().list("/v1/account/keys", OwnKey.class).getFirst().id();
         assertThat(fail("omar", "keys", "revoke", keyId)).contains("--reason");
         int entry = state().governance().record().size();
         String reason = "100% leaked + \u0938\u0939";
@@ -130,7 +133,7 @@ class MemberIT {
     }
 
     private String newKey(String person) {
-        return account(person).http().post("/v1/account/keys", Map.of()).path("key").asString();
+        return account(person).http().post("/v1/account/keys", Map.of(), NewOwnKey.class).key();
     }
 
     @Test

@@ -19,9 +19,6 @@ class BaselineTest {
             Pattern.compile(
                     "governance/verifier/.*|.*/coordinator/(state/.*|log/.*|BackupRestorer\\.java)");
 
-    /** The files that still check such a level. Remove each with its last check, and add none. */
-    private static final List<String> EXCEPTIONS = List.of("MemberRoutes.java");
-
     @Test
     void onlyStoredDataNamesALevelUpToTheBaseline() throws IllegalAccessException {
         Pattern check =
@@ -34,7 +31,7 @@ class BaselineTest {
                 .filteredOn(path -> check.matcher(SourceTree.read(path)).find())
                 .map(path -> path.getFileName().toString())
                 .as("files that check a level up to FeatureLevel.BASELINE; delete the check")
-                .containsExactlyInAnyOrderElementsOf(EXCEPTIONS);
+                .isEmpty();
     }
 
     private static List<String> levelsUpToTheBaseline() throws IllegalAccessException {

@@ -7,12 +7,12 @@ import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.coordinator.common.ClientAddresses;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.governance.reply.PoolReplies.Reachability;
 import coop.sahkar.proto.time.Time;
 import io.netty.channel.Channel;
 import io.netty.util.AttributeKey;
 import java.net.InetAddress;
 import java.util.OptionalLong;
-import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Remembers when a connection last came from the internet, which a pool cannot test from within its
@@ -49,9 +49,11 @@ final class InternetContact {
     }
 
     HttpResponse describe() {
-        ObjectNode body = Json.object().put("tunnel", hasTunnel);
-        lastMillis.ifPresent(last ->
-                body.put("seconds_since_contact", Math.max(0, time.unixMillis() - last) / 1_000));
-        return Json.response(200, body);
+        return Json.reply(
+                new Reachability(
+                        hasTunnel,
+                        lastMillis.stream()
+                                .mapToObj(last -> Math.max(0, time.unixMillis() - last) / 1_000)
+                                .findFirst()));
     }
 }

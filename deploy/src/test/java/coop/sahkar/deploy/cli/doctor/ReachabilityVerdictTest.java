@@ -2,11 +2,11 @@ package coop.sahkar.deploy.cli.doctor;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.governance.reply.PoolReplies.Reachability;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import tools.jackson.databind.json.JsonMapper;
-import tools.jackson.databind.node.ObjectNode;
 
 class ReachabilityVerdictTest {
     @ParameterizedTest
@@ -34,10 +34,7 @@ class ReachabilityVerdictTest {
             @Nullable Long seconds,
             boolean confirmed,
             String text) {
-        ObjectNode contact = JsonMapper.shared().createObjectNode().put("tunnel", tunnel);
-        if (seconds != null) {
-            contact.put("seconds_since_contact", seconds);
-        }
+        Reachability contact = new Reachability(tunnel, Optional.ofNullable(seconds));
 
         ReachabilityVerdict verdict =
                 ReachabilityVerdict.of("https://pool.test", isPrivate, responds, contact);

@@ -20,14 +20,21 @@ import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.coordinator.state.rules.ClaimRules;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.reply.AccountReplies.Claim;
+import coop.sahkar.governance.reply.AccountReplies.History;
+import coop.sahkar.governance.reply.AccountReplies.MachineToken;
+import coop.sahkar.governance.reply.AccountReplies.NewOwnKey;
+import coop.sahkar.governance.reply.AccountReplies.OwnKey;
+import coop.sahkar.governance.reply.AccountReplies.OwnMachine;
+import coop.sahkar.governance.reply.AccountReplies.Revocation;
+import coop.sahkar.governance.reply.ListReply;
+import coop.sahkar.governance.vote.DeviceDetails;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.proto.tls.Role;
-import coop.sahkar.proto.v1.MachineDays;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for the caller's own API keys and machines. */
 public final class AccountRoutes {
@@ -70,31 +77,27 @@ public final class AccountRoutes {
 
     private HttpResponse listKeys(AdminRequest request) {
         String currentHash = Callers.keyHash(request.context());
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
-        for (AccountService.KeyListing listing : ownKeys(request.caller())) {
-            ApiKey key = listing.key();
-            ObjectNode item =
-                    data.addObject()
-                            .put("id", key.id())
-                            .put("label", key.label())
-                            .put("created_by", listing.createdBy())
-                            .put("created_at", key.createdAtMillis() / 1_000)
-                            .put("current", key.hash().equals(currentHash));
-            accounts
-                    .localState()
-                    .governance()
-                    .member(key.accountId())
-                    .labels()
-                    .details()
-                    .values()
-                    .stream()
-                    .filter(device -> device.apiKeyIds().contains(key.id()))
-                    .findFirst()
-                    .ifPresent(device -> item.put("device", device.name()));
-            key.servedBy().forEach(item.putArray(ServedBy.FIELD)::add);
-        }
-        return Json.response(200, json);
+        return Json.reply(
+                ListReply.of(
+                        ownKeys(request.caller()).stream()
+                                .map(listing -> describe(listing, currentHash))
+                                .toList()));
+    }
+
+    private OwnKey describe(AccountService.KeyListing listing, String currentHash) {
+        ApiKey key = listing.key();
+        DeviceLabels labels = accounts.localState().governance().member(key.accountId()).labels();
+        return new OwnKey(
+                key.id(),
+                key.label(),
+                listing.createdBy(),
+                key.createdAtMillis() / 1_000,
+                key.hash().equals(currentHash),
+                labels.details().values().stream()
+                        .filter(device -> device.apiKeyIds().contains(key.id()))
+                        .findFirst()
+                        .map(DeviceDetails::name),
+                key.servedBy());
     }
 
     private HttpResponse createKey(AdminRequest request) {
@@ -102,9 +105,7 @@ public final class AccountRoutes {
         String label = body.text("label", "").strip();
         AccountService.CreatedKey created =
                 accounts.createKey(request.caller(), "", "", "", label, body.names(ServedBy.FIELD));
-        return Json.response(
-                200,
-                Json.object().put("id", created.listing().key().id()).put("key", created.secret()));
+        return Json.reply(new NewOwnKey(created.listing().key().id(), created.secret()));
     }
 
     private HttpResponse revokeKey(AdminRequest request) {
@@ -120,46 +121,37 @@ public final class AccountRoutes {
                     "last_key");
         }
         accounts.revoke(request.caller(), id);
-        return Json.response(200, Json.object().put("id", id).put("revoked", true));
+        return Json.reply(new Revocation(id, true));
     }
 
     private HttpResponse listMachines(AdminRequest request) {
         List<NodeRecord> nodes = machines.list(request.caller());
         PoolStatus status = pool.status();
         MachineActivities activities = new MachineActivities(status);
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
-        for (NodeRecord node : nodes) {
-            WorkerRecord worker = accounts.localState().workers().get(node.id());
-            MachineActivities.Activity activity =
-                    activities.of(node.id(), pool.standings().isLockedOut(node.id()));
-            ObjectNode machine =
-                    data.addObject()
-                            .put("id", node.id())
-                            .put(
-                                    "name",
-                                    worker == null || worker.name().isEmpty()
-                                            ? node.id()
-                                            : worker.name())
-                            .put("memory_bytes", worker == null ? 0 : worker.memoryBytes())
-                            .put("joined_at", node.joinedAtMillis() / 1_000)
-                            .put(
-                                    "unclaimed_micros",
-                                    ClaimRules.unclaimedMicros(accounts.localState(), node))
-                            .put("connected", AccountsGrpcService.isOnline(status, node.id()))
-                            .put("state", activity.kind().name().toLowerCase(Locale.ROOT))
-                            .put("activity", activity.text())
-                            .putNull("history");
-            MachineHistories.of(pool.dashboard().state(), node.id(), pool.time().unixMillis())
-                    .ifPresent(days -> putHistory(machine.putObject("history"), days));
-        }
-        return Json.response(200, json);
+        return Json.reply(
+                ListReply.of(
+                        nodes.stream().map(node -> describe(node, status, activities)).toList()));
     }
 
-    private static void putHistory(ObjectNode json, MachineDays days) {
-        days.getTokensList().forEach(json.putArray("tokens")::add);
-        days.getOnlineSecondsList().forEach(json.putArray("online_seconds")::add);
-        json.put("availability", days.getAvailability());
+    private OwnMachine describe(NodeRecord node, PoolStatus status, MachineActivities activities) {
+        WorkerRecord worker = accounts.localState().workers().get(node.id());
+        MachineActivities.Activity activity =
+                activities.of(node.id(), pool.standings().isLockedOut(node.id()));
+        return new OwnMachine(
+                node.id(),
+                worker == null || worker.name().isEmpty() ? node.id() : worker.name(),
+                worker == null ? 0 : worker.memoryBytes(),
+                node.joinedAtMillis() / 1_000,
+                ClaimRules.unclaimedMicros(accounts.localState(), node),
+                AccountsGrpcService.isOnline(status, node.id()),
+                activity.kind().name().toLowerCase(Locale.ROOT),
+                activity.text(),
+                MachineHistories.of(pool.dashboard().state(), node.id(), pool.time().unixMillis())
+                        .map(days ->
+                                new History(
+                                        days.getTokensList(),
+                                        days.getOnlineSecondsList(),
+                                        days.getAvailability())));
     }
 
     private HttpResponse addMachine(AdminRequest request) {
@@ -178,25 +170,16 @@ public final class AccountRoutes {
                                     "role", "role must be worker or client.");
                 };
         MachineService.Token token = machines.createToken(request.caller(), role);
-        return Json.response(
-                200,
-                Json.object()
-                        .put("token", token.text())
-                        .put("expires_at", token.expiresAtMillis() / 1_000));
+        return Json.reply(new MachineToken(token.text(), token.expiresAtMillis() / 1_000));
     }
 
     private HttpResponse claimCredits(AdminRequest request) {
         String id = request.pathParam("id");
-        return Json.response(
-                200,
-                Json.object()
-                        .put("id", id)
-                        .put("claimed_micros", machines.claim(request.caller(), id)));
+        return Json.reply(new Claim(id, machines.claim(request.caller(), id)));
     }
 
     private HttpResponse removeMachine(AdminRequest request) {
         machines.remove(request.caller(), request.pathParam("id"));
-        return Json.response(
-                200, Json.object().put("id", request.pathParam("id")).put("revoked", true));
+        return Json.reply(new Revocation(request.pathParam("id"), true));
     }
 }

@@ -1,6 +1,8 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import com.google.common.base.Strings;
+import static coop.sahkar.governance.reply.ReplyJson.unlessEmpty;
+import static coop.sahkar.governance.reply.ReplyJson.unlessZero;
+
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
@@ -18,18 +20,25 @@ import coop.sahkar.coordinator.gateway.page.WorkerPseudonyms;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.coordinator.state.rules.VoteRules;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.reply.AccountReplies.DeletedAccount;
+import coop.sahkar.governance.reply.AccountReplies.NewJoinToken;
+import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
+import coop.sahkar.governance.reply.AccountReplies.TierLimits;
+import coop.sahkar.governance.reply.MemberReplies.ProposalInfo;
+import coop.sahkar.governance.reply.MemberReplies.ProposalList;
+import coop.sahkar.governance.reply.MemberReplies.ProposedChange;
+import coop.sahkar.governance.reply.Profile;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
-import coop.sahkar.proto.v1.PolicySetting;
 import coop.sahkar.proto.v1.ProposalMessage;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.BiFunction;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for members: the caller's account, join tokens, proposals and votes. */
 public final class AssemblyRoutes {
@@ -75,53 +84,54 @@ public final class AssemblyRoutes {
     /** Describes the caller's account and permissions. */
     private HttpResponse account(AdminRequest request) {
         Caller caller = request.caller();
-        ObjectNode json = Json.object().put("object", "account");
-        json.put("account", caller.authenticated() ? caller.name() : null);
-        json.put("role", caller.authenticated() ? caller.role().label() : null);
-        json.put("tier", caller.tier().name());
-        json.put(
-                "votes",
-                caller.canVote()
-                        && VoteRules.members(accounts.localState()).contains(caller.account()));
-        json.put("invites", accounts.mayInvite(caller));
-        json.put("lends", accounts.mayLend(caller));
-        json.put("suspension", Strings.emptyToNull(caller.suspension()));
         PoolState state = accounts.localState();
-        boolean needConsent = state.accounts().access().guests().needConsent();
-        (caller.servedBy().isEmpty() && needConsent ? List.of(ServedBy.MEMBERS) : caller.servedBy())
-                .forEach(json.putArray(ServedBy.FIELD)::add);
-        json.put(
-                "guests_serve",
-                (needConsent || state.accounts().access().openSignup() || !state.guests().isEmpty())
-                        && new WorkerStandings(state).allowsGuests(caller.servedBy()));
-        json.set("limits", PolicyPage.limits(caller.tier(), state.settings()));
+        AccessPolicy access = state.accounts().access();
+        boolean needConsent = access.guests().needConsent();
+        boolean guestsServe =
+                (needConsent || access.openSignup() || !state.guests().isEmpty())
+                        && new WorkerStandings(state).allowsGuests(caller.servedBy());
+        Optional<Caller> known = Optional.of(caller).filter(Caller::authenticated);
         Account account = state.accounts().accounts().get(caller.account());
-        json.put("has_recovery_code", account != null && !account.guest().recoveryHash().isEmpty());
-        if (account != null) {
-            ProfileRoutes.putProfile(json, account, accounts.members().unixMillis());
-        }
-        return Json.response(200, json);
+        return Json.reply(
+                new OwnAccount(
+                        "account",
+                        known.map(Caller::name),
+                        known.map(one -> one.role().label()),
+                        caller.tier().name(),
+                        caller.canVote() && VoteRules.members(state).contains(caller.account()),
+                        accounts.mayInvite(caller),
+                        accounts.mayLend(caller),
+                        unlessEmpty(caller.suspension()),
+                        caller.servedBy().isEmpty() && needConsent
+                                ? List.of(ServedBy.MEMBERS)
+                                : caller.servedBy(),
+                        guestsServe,
+                        TierLimits.of(caller.tier(), state.policy()),
+                        account != null && !account.guest().recoveryHash().isEmpty(),
+                        account == null
+                                ? null
+                                : Profile.of(account, accounts.members().unixMillis())));
     }
 
     private HttpResponse deleteAccount(AdminRequest request) {
         new PeopleService(accounts).deleteOwn(request.caller());
-        return Json.response(
-                200, Json.object().put("account", request.caller().name()).put("deleted", true));
+        return Json.reply(new DeletedAccount(request.caller().name(), true));
     }
 
     private HttpResponse invite(AdminRequest request) {
-        ObjectNode json = Json.object().put("object", "join_token");
-        json.put("token", joinTokens.apply(request.caller(), JOIN_TOKEN_TTL_MINUTES));
-        return Json.response(200, json.put("minutes", JOIN_TOKEN_TTL_MINUTES));
+        String token = joinTokens.apply(request.caller(), JOIN_TOKEN_TTL_MINUTES);
+        return Json.reply(new NewJoinToken("join_token", token, JOIN_TOKEN_TTL_MINUTES));
     }
 
     private HttpResponse list(AdminRequest request) {
-        ObjectNode json = Json.object().put("object", "list");
-        json.put("members_decide", accounts.policy().votes().membersDecide());
-        json.put("pool_id", accounts.localState().governance().poolId());
-        ArrayNode data = json.putArray("data");
-        accounts.assembly().proposals().forEach(p -> data.add(json(p, request)));
-        return Json.response(200, json);
+        return Json.reply(
+                new ProposalList(
+                        "list",
+                        accounts.policy().votes().membersDecide(),
+                        accounts.localState().governance().poolId(),
+                        accounts.assembly().proposals().stream()
+                                .map(proposal -> describe(proposal, request))
+                                .toList()));
     }
 
     private HttpResponse propose(AdminRequest request) {
@@ -137,7 +147,7 @@ public final class AssemblyRoutes {
         Proposal created =
                 accounts.assembly()
                         .propose(request.caller(), body.text("why", ""), motion, changes);
-        return Json.response(200, json(created, request));
+        return Json.reply(describe(created, request));
     }
 
     private HttpResponse vote(AdminRequest request) {
@@ -149,47 +159,51 @@ public final class AssemblyRoutes {
         Proposal updated =
                 accounts.assembly()
                         .vote(request.caller(), request.pathParam("id"), body.flag("in_favour"));
-        return Json.response(200, json(updated, request));
+        return Json.reply(describe(updated, request));
     }
 
-    private ObjectNode json(Proposal proposal, AdminRequest request) {
+    private ProposalInfo describe(Proposal proposal, AdminRequest request) {
         Caller caller = request.caller();
         ProposalMessage message = ProposalMessages.toMessage(accounts, proposal);
         if (Callers.visibility(request.context()) != PageVisibility.NAMES) {
             message = ProposalMessages.redact(message, proposal, names);
         }
-        ObjectNode json = Json.object().put("object", "proposal").put("id", message.getId());
-        json.put("author", message.getAuthor());
-        json.put("why", message.getWhy());
-        Map<String, String> currentSettings = accounts.policy().all();
-        ArrayNode changes = json.putArray("changes");
-        for (PolicySetting change : message.getChangesList()) {
-            ObjectNode changeJson = changes.addObject().put("name", change.getName());
-            changeJson.put("value", change.getValue());
-            changeJson.put("now", currentSettings.get(change.getName()));
-        }
-        json.put("opened_at", message.getOpenedAtMillis() / 1_000);
-        json.put("closes_at", message.getClosesAtMillis() / 1_000);
-        json.put("outcome", message.getOutcome());
-        json.put("yes", message.getYes());
-        json.put("no", message.getNo());
-        json.put("members", message.getMembers());
-        json.put("votes_needed", message.getVotesNeeded());
-        json.put("log_index", message.getLogIndex() == 0 ? null : message.getLogIndex());
-        json.put("may_vote", accounts.assembly().mayVote(caller, proposal));
-        json.put(
-                "own_vote",
-                (caller.hasOwnKey() || !message.getSecretBallots())
-                        ? proposal.votes().get(caller.account())
-                        : null);
-        json.put("kind", message.getKind()).put("subject", message.getSubject());
-        json.put("secret_ballots", message.getSecretBallots());
-        json.put(
-                "record_index",
-                message.getRecordEntry().isEmpty() ? null : message.getRecordIndex());
-        json.put("record_entry", message.getRecordEntry());
-        json.put(
-                "overridden_at", message.getOverriddenAt() == 0 ? null : message.getOverriddenAt());
-        return json;
+        Map<String, String> current = accounts.policy().all();
+        List<ProposedChange> changes =
+                message.getChangesList().stream()
+                        .map(change ->
+                                new ProposedChange(
+                                        change.getName(),
+                                        change.getValue(),
+                                        Optional.ofNullable(current.get(change.getName()))))
+                        .toList();
+        Optional<Boolean> ownVote =
+                caller.hasOwnKey() || !message.getSecretBallots()
+                        ? Optional.ofNullable(proposal.votes().get(caller.account()))
+                        : Optional.empty();
+        return new ProposalInfo(
+                "proposal",
+                message.getId(),
+                message.getAuthor(),
+                message.getWhy(),
+                changes,
+                message.getOpenedAtMillis() / 1_000,
+                message.getClosesAtMillis() / 1_000,
+                message.getOutcome(),
+                message.getYes(),
+                message.getNo(),
+                message.getMembers(),
+                message.getVotesNeeded(),
+                unlessZero(message.getLogIndex()),
+                accounts.assembly().mayVote(caller, proposal),
+                ownVote,
+                message.getKind(),
+                message.getSubject(),
+                message.getSecretBallots(),
+                message.getRecordEntry().isEmpty()
+                        ? Optional.empty()
+                        : Optional.of(message.getRecordIndex()),
+                message.getRecordEntry(),
+                unlessZero(message.getOverriddenAt()));
     }
 }

@@ -1,10 +1,13 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import static coop.sahkar.governance.reply.ReplyJson.unlessEmpty;
+
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import coop.sahkar.base.QrRows;
 import coop.sahkar.coordinator.GatewayPool;
+import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.InvitationService;
 import coop.sahkar.coordinator.accounts.InvitationService.Listing;
 import coop.sahkar.coordinator.accounts.SignupService;
@@ -20,11 +23,17 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.reply.ListReply;
+import coop.sahkar.governance.reply.PoolReplies.About;
+import coop.sahkar.governance.reply.SignupReplies.AccountAccess;
+import coop.sahkar.governance.reply.SignupReplies.InvitationCheck;
+import coop.sahkar.governance.reply.SignupReplies.InvitationInfo;
+import coop.sahkar.governance.reply.SignupReplies.NewInvitation;
+import coop.sahkar.governance.reply.SignupReplies.NewRecoveryCode;
 import coop.sahkar.proto.Limits;
 import java.util.Locale;
 import java.util.Map;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
+import java.util.Optional;
 
 /** The HTTP endpoints for joining a pool: its description, invitations, sign-up and recovery. */
 public final class InvitationRoutes {
@@ -72,33 +81,31 @@ public final class InvitationRoutes {
     }
 
     private HttpResponse about() {
-        AccessPolicy access = pool.accessControl().accounts().policy().access();
-
-        ObjectNode json = Json.object().put("object", "about");
-        json.put("name", options.poolName(pool));
-        json.put("named", !access.profile().name().isEmpty());
-        json.put("description", access.profile().description());
-        json.put("contact", access.profile().contact());
-        json.put("base_url", options.baseUrl(pool));
-        json.put("home", options.home() != null);
-        json.put("open_signup", access.openSignup());
-        Moderation moderation =
-                pool.accessControl().accounts().localState().accounts().moderation();
-        json.put("terms", access.profile().terms());
-        json.put("notice", moderation.notice());
-        json.put("lockdown", moderation.lockdown().isActive());
-        json.put(
-                "guests_serve",
+        AccountService accounts = pool.accessControl().accounts();
+        AccessPolicy access = accounts.policy().access();
+        Moderation moderation = accounts.localState().accounts().moderation();
+        boolean guestsServe =
                 access.guests().needConsent()
-                        || (access.openSignup() && access.guestMachines() > 0));
-        json.put("guest_idle_days", access.guests().idleDays());
-        json.put("guest_machines", access.guestMachines());
-        json.put("key_required", !access.anonymous());
-        pool.coordinators().forEach(json.putArray("coordinators")::add);
-        json.put(
-                "ca_certificate",
-                pool.transport().tls().map(tls -> tls.credentials().authorityPem()).orElse(null));
-        return Json.response(200, json);
+                        || (access.openSignup() && access.guestMachines() > 0);
+        return Json.reply(
+                new About(
+                        "about",
+                        options.poolName(pool),
+                        !access.profile().name().isEmpty(),
+                        access.profile().description(),
+                        access.profile().contact(),
+                        options.baseUrl(pool),
+                        options.home() != null,
+                        access.openSignup(),
+                        access.profile().terms(),
+                        moderation.notice(),
+                        moderation.lockdown().isActive(),
+                        guestsServe,
+                        access.guests().idleDays(),
+                        access.guestMachines(),
+                        !access.anonymous(),
+                        pool.coordinators(),
+                        pool.transport().tls().map(tls -> tls.credentials().authorityPem())));
     }
 
     private HttpResponse create(AdminRequest request) {
@@ -115,31 +122,31 @@ public final class InvitationRoutes {
                         (int) days,
                         (int) uses);
         String link = created.link().text();
-        ObjectNode json = json(created.listing()).put("link", link);
-        QrRows.of(link).forEach(json.putArray("qr")::add);
-        return Json.response(200, json);
+        return Json.reply(new NewInvitation(describe(created.listing()), link, QrRows.of(link)));
     }
 
     private HttpResponse list(AdminRequest request) {
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
-        invitations.list(request.caller()).forEach(listing -> data.add(json(listing)));
-        return Json.response(200, json);
+        return Json.reply(
+                ListReply.of(
+                        invitations.list(request.caller()).stream()
+                                .map(InvitationRoutes::describe)
+                                .toList()));
     }
 
     private HttpResponse revoke(AdminRequest request) {
-        return Json.response(
-                200, json(invitations.revoke(request.caller(), request.pathParam("id"))));
+        return Json.reply(describe(invitations.revoke(request.caller(), request.pathParam("id"))));
     }
 
-    private static ObjectNode json(Listing listing) {
+    private static InvitationInfo describe(Listing listing) {
         Invitation invitation = listing.invitation();
-        ObjectNode json = Json.object().put("object", "invitation").put("id", invitation.id());
-        json.put("created_by", listing.inviter());
-        json.put("role", invitation.role().label());
-        json.put("expires_at", invitation.expiresAtMillis() / 1_000);
-        json.put("uses_left", invitation.usesLeft());
-        return json.put("state", listing.state().name().toLowerCase(Locale.ROOT));
+        return new InvitationInfo(
+                "invitation",
+                invitation.id(),
+                Optional.ofNullable(listing.inviter()),
+                invitation.role().label(),
+                invitation.expiresAtMillis() / 1_000,
+                invitation.usesLeft(),
+                listing.state().name().toLowerCase(Locale.ROOT));
     }
 
     private HttpResponse check(AdminRequest request) {
@@ -147,10 +154,10 @@ public final class InvitationRoutes {
                 signups.check(
                         signupBody(request).text("secret", ""),
                         ClientAddresses.of(request.context()));
-        ObjectNode json = Json.object().put("invited_by", listing.inviter());
-        json.put("role", listing.invitation().role().label());
-        return Json.response(
-                200, json.put("expires_at", listing.invitation().expiresAtMillis() / 1_000));
+        InvitationInfo invitation = describe(listing);
+        return Json.reply(
+                new InvitationCheck(
+                        invitation.createdBy(), invitation.role(), invitation.expiresAt()));
     }
 
     private HttpResponse signUp(AdminRequest request) {
@@ -172,22 +179,16 @@ public final class InvitationRoutes {
     }
 
     private static HttpResponse signedIn(SignupService.SignedUp signedUp) {
-        ObjectNode json =
-                Json.object()
-                        .put("account", signedUp.account().name())
-                        .put("role", signedUp.account().role().label())
-                        .put("key", signedUp.key());
-        return Json.response(
-                200,
-                signedUp.recoveryCode().isEmpty()
-                        ? json
-                        : json.put("recovery_code", signedUp.recoveryCode()));
+        return Json.reply(
+                new AccountAccess(
+                        signedUp.account().name(),
+                        signedUp.account().role().label(),
+                        signedUp.key(),
+                        unlessEmpty(signedUp.recoveryCode())));
     }
 
     private HttpResponse renewRecoveryCode(AdminRequest request) {
-        return Json.response(
-                200,
-                Json.object().put("recovery_code", signups.renewRecoveryCode(request.caller())));
+        return Json.reply(new NewRecoveryCode(signups.renewRecoveryCode(request.caller())));
     }
 
     /** Applies the size limit again, since the body may have been decompressed. */

@@ -1,5 +1,8 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import static coop.sahkar.governance.reply.ReplyJson.unlessEmpty;
+import static coop.sahkar.governance.reply.ReplyJson.unlessZero;
+
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
@@ -15,23 +18,22 @@ import coop.sahkar.coordinator.gateway.http.Viewers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ledger.AccountName;
+import coop.sahkar.governance.reply.LedgerReplies.Balance;
+import coop.sahkar.governance.reply.LedgerReplies.LedgerPage;
+import coop.sahkar.governance.reply.LedgerReplies.Posting;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerAmount;
 import coop.sahkar.proto.v1.LedgerHead;
 import coop.sahkar.proto.v1.LedgerPart;
-import coop.sahkar.proto.v1.LedgerPosting;
 import coop.sahkar.proto.v1.LedgerRequest;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.UnaryOperator;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /**
  * {@code GET /v1/ledger}: what each account has earned and spent, or the details of one account.
@@ -95,7 +97,7 @@ public final class LedgerRoute {
                             ? name
                             : label(recordName);
                 };
-        return Json.response(200, json(ledger, earnersOnly, page, names));
+        return Json.reply(page(ledger, earnersOnly, page, names));
     }
 
     private String label(String account) {
@@ -108,38 +110,40 @@ public final class LedgerRoute {
                 : visibilityRules.names().pseudonym(account);
     }
 
-    private ObjectNode json(
+    private LedgerPage page(
             LedgerPart.Builder ledger,
             boolean earnersOnly,
             PageRequest page,
             UnaryOperator<String> names) {
-        ObjectNode json = Json.object().put("object", "ledger");
-        LedgerHead head = ledger.getHead();
-        json.put("at", head.getAtMillis() / 1_000);
-        json.put("sum_micros", head.getSumMicros());
-        json.put("earned_micros", head.getEarnedMicros());
         String search = page.search().toLowerCase(Locale.ROOT);
-        List<ObjectNode> found =
+        List<Balance> found =
                 ledger.getAccountsList().stream()
                         .filter(entry -> !earnersOnly || hasEarned(entry.getName()))
                         .filter(entry ->
                                 names.apply(entry.getName())
                                         .toLowerCase(Locale.ROOT)
                                         .contains(search))
-                        .map(entry -> account(entry, names))
+                        .map(entry -> balance(entry, names))
                         .toList();
-        json.put("total", found.size());
-        json.putArray("data")
-                .addAll(found.stream().skip(page.first()).limit(page.count()).toList());
-        ArrayNode postings = json.putArray("postings");
-        for (LedgerPosting posting : ledger.getPostingsList()) {
-            ObjectNode entry = postings.addObject().put("at", posting.getAtMillis() / 1_000);
-            entry.put("coordinator", posting.getCoordinator());
-            entry.put("batch", posting.getSequence());
-            entry.put("earned_micros", sum(posting.getEarnedList()));
-            entry.put("spent_micros", sum(posting.getSpentList()));
-        }
-        return json;
+        List<Posting> postings =
+                ledger.getPostingsList().stream()
+                        .map(posting ->
+                                new Posting(
+                                        posting.getAtMillis() / 1_000,
+                                        posting.getCoordinator(),
+                                        posting.getSequence(),
+                                        sum(posting.getEarnedList()),
+                                        sum(posting.getSpentList())))
+                        .toList();
+        LedgerHead head = ledger.getHead();
+        return new LedgerPage(
+                "ledger",
+                head.getAtMillis() / 1_000,
+                head.getSumMicros(),
+                head.getEarnedMicros(),
+                found.size(),
+                found.stream().skip(page.first()).limit(page.count()).toList(),
+                postings);
     }
 
     /** Also true for a new donor, whose credits others see only from the next posting. */
@@ -152,27 +156,19 @@ public final class LedgerRoute {
         return amounts.stream().mapToLong(LedgerAmount::getMicros).sum();
     }
 
-    private ObjectNode account(LedgerAccount account, UnaryOperator<String> names) {
-        ObjectNode json = Json.object().put("account", names.apply(account.getName()));
-        json.put(
-                "public_name",
-                accounts.localState()
-                        .accounts()
+    private Balance balance(LedgerAccount account, UnaryOperator<String> names) {
+        PoolState state = accounts.localState();
+        Optional<Long> turns = unlessZero(account.getWeight());
+        return new Balance(
+                names.apply(account.getName()),
+                state.accounts()
                         .findByRecordName(account.getName())
-                        .map(Account::publicName)
-                        .filter(name -> !name.isEmpty())
-                        .orElse(null));
-        json.put("balance_micros", account.getBalanceMicros());
-        json.put("earned_micros", account.getEarnedMicros());
-        json.put("spent_micros", account.getSpentMicros());
-        if (account.getWeight() == 0) {
-            json.putNull("turns").putNull("priority");
-        } else {
-            int minWeight = accounts.localState().policy().ledger().minWeight();
-            json.put("turns", account.getWeight())
-                    .put("priority", (double) account.getWeight() / minWeight);
-        }
-        json.put("workers", account.getWorkersCount());
-        return json;
+                        .flatMap(holder -> unlessEmpty(holder.publicName())),
+                account.getBalanceMicros(),
+                account.getEarnedMicros(),
+                account.getSpentMicros(),
+                turns,
+                turns.map(weight -> (double) weight / state.policy().ledger().minWeight()),
+                account.getWorkersCount());
     }
 }

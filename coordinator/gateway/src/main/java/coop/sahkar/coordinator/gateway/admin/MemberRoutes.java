@@ -11,21 +11,33 @@ import coop.sahkar.coordinator.gateway.admin.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.rules.ElectorateRules;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.reply.ListReply;
+import coop.sahkar.governance.reply.MemberReplies.AcceptedStatement;
+import coop.sahkar.governance.reply.MemberReplies.Applicant;
+import coop.sahkar.governance.reply.MemberReplies.DeviceInfo;
+import coop.sahkar.governance.reply.MemberReplies.DeviceLink;
+import coop.sahkar.governance.reply.MemberReplies.ListedMember;
+import coop.sahkar.governance.reply.MemberReplies.MemberInfo;
+import coop.sahkar.governance.reply.MemberReplies.MemberList;
+import coop.sahkar.governance.reply.MemberReplies.OwnStanding;
+import coop.sahkar.governance.reply.MemberReplies.Replacement;
+import coop.sahkar.governance.reply.MemberReplies.Standing;
+import coop.sahkar.governance.reply.Profile;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.SigningKey;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SortedSet;
 import java.util.stream.Stream;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for the list of members, their signing keys, and what they sign. */
 public final class MemberRoutes {
@@ -59,67 +71,64 @@ public final class MemberRoutes {
         PoolState state = accounts.localState();
         SortedSet<String> voters = VoteRules.members(state);
         SortedSet<String> operators = state.accounts().operators();
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
-        Stream.of(voters, operators, ElectorateRules.candidates(state))
-                .flatMap(Collection::stream)
-                .distinct()
-                .sorted(Comparator.comparing(state.accounts()::nameOf))
-                .forEach(id ->
-                        data.add(json(state, id, voters).put("operator", operators.contains(id))));
+        List<ListedMember> members =
+                Stream.of(voters, operators, ElectorateRules.candidates(state))
+                        .flatMap(Collection::stream)
+                        .distinct()
+                        .sorted(Comparator.comparing(state.accounts()::nameOf))
+                        .map(id ->
+                                new ListedMember(
+                                        describe(state, id, voters), operators.contains(id)))
+                        .toList();
         long now = accounts.members().unixMillis();
-        ArrayNode applicants = json.putArray("applicants");
-        state.accounts().accounts().values().stream()
-                .filter(account -> request.caller().isVouched() && account.isApplicant(now))
-                .sorted(Comparator.comparingLong(account -> account.profile().appliedAtMillis()))
-                .limit(MAX_APPLICANTS)
-                .forEach(account ->
-                        ProfileRoutes.putProfile(
-                                applicants.addObject().put("name", account.name()), account, now));
-        return Json.response(200, json);
+        List<Applicant> applicants =
+                state.accounts().accounts().values().stream()
+                        .filter(account -> request.caller().isVouched() && account.isApplicant(now))
+                        .sorted(
+                                Comparator.comparingLong(
+                                        account -> account.profile().appliedAtMillis()))
+                        .limit(MAX_APPLICANTS)
+                        .map(account -> new Applicant(account.name(), Profile.of(account, now)))
+                        .toList();
+        return Json.reply(new MemberList("list", members, applicants));
     }
 
     /** Describes the caller's vote and devices, with what a client needs to sign a statement. */
     private HttpResponse standing(AdminRequest request) {
         Caller caller = request.caller();
         PoolState state = accounts.latestState();
-        ObjectNode json = standing(state, caller.account());
-        if (state.cluster().level() >= FeatureLevel.DEVICE_NAMES) {
-            ObjectNode all = json.putObject("device_details");
-            String keyId = caller.key().map(ApiKey::id).orElse("");
-            state.governance()
-                    .member(caller.account())
-                    .labels()
-                    .details()
-                    .forEach((id, details) ->
-                            all.putObject(id)
-                                    .put("name", details.name())
-                                    .put("added_at", details.addedAtMillis() / 1_000)
-                                    .put("api_keys", details.apiKeyIds().size())
-                                    .put("has_this_key", details.apiKeyIds().contains(keyId)));
-        }
-        return Json.response(200, json.put("own_key", caller.hasOwnKey()));
+        String keyId = caller.key().map(ApiKey::id).orElse("");
+        Map<String, DeviceInfo> devices = new LinkedHashMap<>();
+        DeviceLabels labels = state.governance().member(caller.account()).labels();
+        labels.details()
+                .forEach((id, device) ->
+                        devices.put(
+                                id,
+                                new DeviceInfo(
+                                        device.name(),
+                                        device.addedAtMillis() / 1_000,
+                                        device.apiKeyIds().size(),
+                                        device.apiKeyIds().contains(keyId))));
+        return Json.reply(
+                new OwnStanding(standing(state, caller.account()), devices, caller.hasOwnKey()));
     }
 
-    private ObjectNode standing(PoolState state, String accountId) {
+    private Standing standing(PoolState state, String accountId) {
         Member member = state.governance().member(accountId);
-        ObjectNode json = json(state, accountId, VoteRules.members(state));
-        json.put("pool_id", state.governance().poolId()).put("sequence", member.sequence());
-        json.put("max_devices", Member.MAX_DEVICES);
-        if (state.cluster().hasMemberRights()) {
-            DeviceLabels labels = member.labels();
-            json.put("recovery_code", labels.recoveryCode().map(SigningKey::id).orElse(null));
-            json.putNull("link");
-            labels.link()
-                    .ifPresent(key ->
-                            json.putObject("link")
-                                    .put("device", key.id())
-                                    .put(
-                                            "valid",
-                                            labels.isLinkValid(accounts.members().unixMillis()))
-                                    .put("expires_at", labels.linkExpiresAtMillis() / 1_000));
-        }
-        return json;
+        DeviceLabels labels = member.labels();
+        boolean linkValid = labels.isLinkValid(accounts.members().unixMillis());
+        return new Standing(
+                describe(state, accountId, VoteRules.members(state)),
+                state.governance().poolId(),
+                member.sequence(),
+                Member.MAX_DEVICES,
+                labels.recoveryCode().map(SigningKey::id),
+                labels.link()
+                        .map(key ->
+                                new DeviceLink(
+                                        key.id(),
+                                        linkValid,
+                                        labels.linkExpiresAtMillis() / 1_000)));
     }
 
     /**
@@ -134,35 +143,33 @@ public final class MemberRoutes {
                                 key,
                                 body.text("signature", ""),
                                 ClientAddresses.of(request.context()));
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
-        MemberService.holders(state, key).forEach(id -> data.add(standing(state, id)));
-        return Json.response(200, json);
+        return Json.reply(
+                ListReply.of(
+                        MemberService.holders(state, key).stream()
+                                .map(id -> standing(state, id))
+                                .toList()));
     }
 
-    private static ObjectNode json(PoolState state, String accountId, SortedSet<String> voters) {
+    private static MemberInfo describe(
+            PoolState state, String accountId, SortedSet<String> voters) {
         Member member = state.governance().member(accountId);
-        ObjectNode json =
-                Json.object()
-                        .put("object", "member")
-                        .put("name", state.accounts().nameOf(accountId))
-                        .put("votes", voters.contains(accountId));
-        member.devices().stream().map(SigningKey::id).forEach(json.putArray("devices")::add);
-        json.putNull("replacement");
-        member.replacement()
-                .ifPresent(pending ->
-                        json.putObject("replacement")
-                                .put("device", pending.key().id())
-                                .put("effective_at", pending.effectiveAtMillis() / 1_000)
-                                .put("record_index", pending.entry())
-                                .put("needs_approval", pending.needsApproval())
-                                .putArray("issuers")
-                                .addAll(
+        Optional<Replacement> replacement =
+                member.replacement()
+                        .map(pending ->
+                                new Replacement(
+                                        pending.key().id(),
+                                        pending.effectiveAtMillis() / 1_000,
+                                        pending.entry(),
+                                        pending.needsApproval(),
                                         pending.issuers().stream()
                                                 .map(state.accounts()::nameOf)
-                                                .map(json::stringNode)
                                                 .toList()));
-        return json;
+        return new MemberInfo(
+                "member",
+                state.accounts().nameOf(accountId),
+                voters.contains(accountId),
+                member.devices().stream().map(SigningKey::id).toList(),
+                replacement);
     }
 
     private HttpResponse register(AdminRequest request) {
@@ -189,7 +196,6 @@ public final class MemberRoutes {
                                 DeviceLabels.Kind.parse(body.text("kind", "")),
                                 ClientAddresses.of(request.context()))
                         .sequence();
-        return Json.response(
-                200, Json.object().put("object", "statement").put("sequence", sequence));
+        return Json.reply(new AcceptedStatement("statement", sequence));
     }
 }

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import com.google.common.base.Strings;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
@@ -18,15 +17,22 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerStandings;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Moderation;
+import coop.sahkar.governance.reply.ListReply;
+import coop.sahkar.governance.reply.PeopleReplies.Block;
+import coop.sahkar.governance.reply.PeopleReplies.FiledReport;
+import coop.sahkar.governance.reply.PeopleReplies.LiftedBlock;
+import coop.sahkar.governance.reply.PeopleReplies.LockdownStatus;
+import coop.sahkar.governance.reply.PeopleReplies.Notice;
+import coop.sahkar.governance.reply.PeopleReplies.ReportedDonor;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for the notice, the lockdown, address blocks and reports. */
 public final class ModerationRoutes {
@@ -98,7 +104,7 @@ public final class ModerationRoutes {
                                     "response_unknown"));
         }
         moderation.report(request.caller(), id, body.text("category", "wrong"), donors.get());
-        return Json.response(200, Json.object().put("object", "report").put("response", id));
+        return Json.reply(new FiledReport("report", id));
     }
 
     private static String requireText(AdminRequest request) {
@@ -112,10 +118,7 @@ public final class ModerationRoutes {
 
     private HttpResponse setNotice(AdminRequest request, String text) {
         moderation.setNotice(request.caller(), text);
-        return Json.response(
-                200,
-                Json.object()
-                        .put("notice", accounts.localState().accounts().moderation().notice()));
+        return Json.reply(new Notice(accounts.localState().accounts().moderation().notice()));
     }
 
     private HttpResponse lockDown(AdminRequest request) {
@@ -133,30 +136,20 @@ public final class ModerationRoutes {
     private static HttpResponse lockdown(PoolState state) {
         Moderation.Lockdown lockdown = state.accounts().moderation().lockdown();
         WorkerStandings standings = new WorkerStandings(state);
-        return Json.response(
-                200,
-                Json.object()
-                        .put("object", "lockdown")
-                        .put("active", lockdown.isActive())
-                        .put("since", lockdown.sinceMillis() / 1_000)
-                        .put("reason", lockdown.reason())
-                        .put(
-                                "accounts",
-                                state.guests().stream()
-                                        .filter(guest -> lockdown.covers(guest.createdAtMillis()))
-                                        .count())
-                        .put(
-                                "machines",
-                                state.workers().keySet().stream()
-                                        .filter(standings::isLockedOut)
-                                        .count()));
+        return Json.reply(
+                new LockdownStatus(
+                        "lockdown",
+                        lockdown.isActive(),
+                        lockdown.sinceMillis() / 1_000,
+                        lockdown.reason(),
+                        state.guests().stream()
+                                .filter(guest -> lockdown.covers(guest.createdAtMillis()))
+                                .count(),
+                        state.workers().keySet().stream().filter(standings::isLockedOut).count()));
     }
 
     private HttpResponse blocks() {
-        ObjectNode json = Json.object().put("object", "list");
-        json.putArray("data")
-                .addAll(moderation.blocks().stream().map(ModerationRoutes::json).toList());
-        return Json.response(200, json);
+        return Json.reply(ListReply.of(moderation.blocks().stream().map(Block::of).toList()));
     }
 
     private HttpResponse block(AdminRequest request) {
@@ -166,9 +159,8 @@ public final class ModerationRoutes {
                         .orElseThrow(() ->
                                 new InvalidRequestException(
                                         "seconds", "seconds is missing; every block expires."));
-        return Json.response(
-                200,
-                json(
+        return Json.reply(
+                Block.of(
                         moderation.block(
                                 request.caller(),
                                 body.text("network", ""),
@@ -178,33 +170,15 @@ public final class ModerationRoutes {
 
     private HttpResponse unblock(AdminRequest request) {
         moderation.unblock(request.caller(), request.pathParam("id"));
-        return Json.response(
-                200, Json.object().put("id", request.pathParam("id")).put("lifted", true));
-    }
-
-    private static ObjectNode json(Moderation.AddressBlock block) {
-        return Json.object()
-                .put("object", "block")
-                .put("id", block.id())
-                .put("network", Strings.emptyToNull(block.network()))
-                .put("reason", block.reason())
-                .put("expires_at", block.untilMillis() / 1_000);
+        return Json.reply(new LiftedBlock(request.pathParam("id"), true));
     }
 
     private HttpResponse reports() {
         PoolState state = accounts.latestState();
         Set<String> guests = state.guests().stream().map(Account::id).collect(Collectors.toSet());
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
+        List<ReportedDonor> donors = new ArrayList<>();
         for (ModerationService.DonorReports donor : moderation.reportsByDonor(state)) {
-            ObjectNode row =
-                    data.addObject()
-                            .put("donor", state.accounts().nameOf(donor.donor()))
-                            .put("guest", guests.contains(donor.donor()))
-                            .put("reports", donor.reports().size())
-                            .put("reporters", donor.reporters())
-                            .put("last_at", donor.reports().getLast().atMillis() / 1_000);
-            ObjectNode categories = row.putObject("categories");
+            Map<String, Long> categories = new LinkedHashMap<>();
             for (Moderation.Report.Category category : Moderation.Report.Category.values()) {
                 categories.put(
                         category.name().toLowerCase(Locale.ROOT),
@@ -212,7 +186,15 @@ public final class ModerationRoutes {
                                 .filter(report -> report.category() == category)
                                 .count());
             }
+            donors.add(
+                    new ReportedDonor(
+                            state.accounts().nameOf(donor.donor()),
+                            guests.contains(donor.donor()),
+                            donor.reports().size(),
+                            donor.reporters(),
+                            donor.reports().getLast().atMillis() / 1_000,
+                            categories));
         }
-        return Json.response(200, json);
+        return Json.reply(ListReply.of(donors));
     }
 }

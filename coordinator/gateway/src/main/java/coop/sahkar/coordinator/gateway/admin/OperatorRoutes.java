@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import static coop.sahkar.governance.reply.ReplyJson.unlessZero;
+
 import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpHeaderNames;
 import com.linecorp.armeria.common.HttpMethod;
@@ -17,7 +19,16 @@ import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.Setting;
+import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.PolicySettings;
+import coop.sahkar.governance.reply.ListReply;
+import coop.sahkar.governance.reply.OperatorReplies.ChangedWorker;
+import coop.sahkar.governance.reply.OperatorReplies.Defaults;
+import coop.sahkar.governance.reply.OperatorReplies.KeyInfo;
+import coop.sahkar.governance.reply.OperatorReplies.NewKey;
+import coop.sahkar.governance.reply.OperatorReplies.Pin;
+import coop.sahkar.governance.reply.OperatorReplies.PolicyValues;
+import coop.sahkar.governance.reply.OperatorReplies.Withdrawal;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.io.IOException;
@@ -25,6 +36,7 @@ import java.io.OutputStream;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -32,8 +44,6 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for managing API keys, open to key holders, and for operator-only actions. */
 public final class OperatorRoutes {
@@ -102,10 +112,11 @@ public final class OperatorRoutes {
     }
 
     private HttpResponse listKeys(AdminRequest request) {
-        ObjectNode json = Json.object().put("object", "list");
-        ArrayNode data = json.putArray("data");
-        accounts.listKeys(request.caller()).forEach(listing -> data.add(key(listing)));
-        return Json.response(200, json);
+        return Json.reply(
+                ListReply.of(
+                        accounts.listKeys(request.caller()).stream()
+                                .map(OperatorRoutes::key)
+                                .toList()));
     }
 
     private HttpResponse createKey(AdminRequest request) {
@@ -118,26 +129,26 @@ public final class OperatorRoutes {
                         body.text("tier", ""),
                         body.text("label", ""),
                         body.names(ServedBy.FIELD));
-        return Json.response(200, key(created.listing()).put("secret", created.secret()));
+        return Json.reply(new NewKey(key(created.listing()), created.secret()));
     }
 
     private HttpResponse revokeKey(AdminRequest request) {
-        return Json.response(200, key(accounts.revoke(request.caller(), request.pathParam("id"))));
+        return Json.reply(key(accounts.revoke(request.caller(), request.pathParam("id"))));
     }
 
-    private static ObjectNode key(AccountService.KeyListing listing) {
-        ObjectNode json = Json.object().put("object", "key").put("id", listing.key().id());
-        json.put("account", listing.account().name());
-        json.put("role", listing.key().roleFor(listing.account()).label());
-        json.put("tier", listing.account().tier());
-        json.put("label", listing.key().label());
-        json.put("created_by", listing.createdBy());
-        listing.key().servedBy().forEach(json.putArray(ServedBy.FIELD)::add);
-        json.put("created_at", listing.key().createdAtMillis() / 1_000);
-        json.put(
-                "revoked_at",
-                listing.key().isActive() ? null : listing.key().revokedAtMillis() / 1_000);
-        return json;
+    private static KeyInfo key(AccountService.KeyListing listing) {
+        ApiKey key = listing.key();
+        return new KeyInfo(
+                "key",
+                key.id(),
+                listing.account().name(),
+                key.roleFor(listing.account()).label(),
+                listing.account().tier(),
+                key.label(),
+                listing.createdBy(),
+                key.servedBy(),
+                key.createdAtMillis() / 1_000,
+                key.isActive() ? Optional.empty() : Optional.of(key.revokedAtMillis() / 1_000));
     }
 
     private HttpResponse settings(AdminRequest request) {
@@ -160,10 +171,7 @@ public final class OperatorRoutes {
     }
 
     private static HttpResponse settings(PolicySettings policy) {
-        ObjectNode json = Json.object().put("object", "settings");
-        ObjectNode settings = json.putObject("settings");
-        policy.all().forEach(settings::put);
-        return Json.response(200, json);
+        return Json.reply(new PolicyValues("settings", policy.all()));
     }
 
     private HttpResponse withdraw(AdminRequest request) {
@@ -178,7 +186,7 @@ public final class OperatorRoutes {
 
     private HttpResponse pin(AdminRequest request, boolean pinned) {
         String id = accounts.setPinned(request.caller(), request.pathParam("id"), pinned);
-        return Json.response(200, Json.object().put("id", id).put("pinned", pinned));
+        return Json.reply(new Pin(id, pinned));
     }
 
     /** Null removes an operator's value. */
@@ -203,14 +211,13 @@ public final class OperatorRoutes {
 
     private HttpResponse changeDefaults(AdminRequest request, Map<String, String> changes) {
         String id = accounts.changeDefaults(request.caller(), request.pathParam("id"), changes);
-        ObjectNode json = Json.object().put("id", id);
-        poolStatus.get().getModelsList().stream()
-                .filter(model -> model.getModelId().equals(id))
-                .forEach(model ->
-                        json.putPOJO(
-                                "defaults",
-                                ModelDefaults.of(model.getDefaults().getValuesMap()).toJson()));
-        return Json.response(200, json);
+        Optional<Map<String, Object>> values =
+                poolStatus.get().getModelsList().stream()
+                        .filter(model -> model.getModelId().equals(id))
+                        .findFirst()
+                        .map(model ->
+                                ModelDefaults.of(model.getDefaults().getValuesMap()).toJson());
+        return Json.reply(new Defaults(id, values));
     }
 
     private HttpResponse cancelWithdrawal(AdminRequest request) {
@@ -219,22 +226,20 @@ public final class OperatorRoutes {
     }
 
     private static HttpResponse withdrawalResponse(ModelRecord model) {
-        long withdrawAtMillis = model.withdrawnAtMillis();
-        ObjectNode json = Json.object().put("object", "withdrawal").put("model", model.id());
-        return Json.response(
-                200,
-                json.put("withdrawn_at", withdrawAtMillis == 0 ? null : withdrawAtMillis / 1_000));
+        return Json.reply(
+                new Withdrawal(
+                        "withdrawal", model.id(), unlessZero(model.withdrawnAtMillis() / 1_000)));
     }
 
     private HttpResponse exclude(AdminRequest request) {
         String worker = request.pathParam("id");
         accounts.assembly().exclude(request.caller(), worker, request.body().text("reason", ""));
-        return workerResponse(worker, "excluded");
+        return Json.reply(new ChangedWorker(worker, "excluded"));
     }
 
     private HttpResponse readmit(AdminRequest request) {
         accounts.assembly().readmit(request.caller(), request.pathParam("id"));
-        return workerResponse(request.pathParam("id"), "readmitted");
+        return Json.reply(new ChangedWorker(request.pathParam("id"), "readmitted"));
     }
 
     private HttpResponse forget(AdminRequest request) {
@@ -244,11 +249,7 @@ public final class OperatorRoutes {
                         request.caller(),
                         worker,
                         AccountsGrpcService.isOnline(poolStatus.get(), worker));
-        return workerResponse(worker, "forgotten");
-    }
-
-    private static HttpResponse workerResponse(String id, String state) {
-        return Json.response(200, Json.object().put("worker", id).put("now", state));
+        return Json.reply(new ChangedWorker(worker, "forgotten"));
     }
 
     private HttpResponse backup(AdminRequest request) {

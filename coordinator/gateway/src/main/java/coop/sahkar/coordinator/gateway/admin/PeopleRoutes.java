@@ -1,6 +1,8 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import com.google.common.base.Strings;
+import static coop.sahkar.governance.reply.ReplyJson.unlessEmpty;
+import static coop.sahkar.governance.reply.ReplyJson.unlessZero;
+
 import com.google.common.collect.HashMultiset;
 import com.google.common.collect.Multiset;
 import com.linecorp.armeria.common.HttpMethod;
@@ -22,6 +24,10 @@ import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.reply.PeopleReplies.ChangedAccounts;
+import coop.sahkar.governance.reply.PeopleReplies.PeoplePage;
+import coop.sahkar.governance.reply.PeopleReplies.Person;
+import coop.sahkar.governance.reply.Profile;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -34,7 +40,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints with which operators list accounts and act on them. */
 public final class PeopleRoutes {
@@ -76,15 +81,13 @@ public final class PeopleRoutes {
                                         .reversed()
                                         .thenComparing(Account::name))
                         .toList();
-        ObjectNode json = Json.object().put("object", "list").put("total", found.size());
-        json.putArray("data")
-                .addAll(
-                        found.stream()
-                                .skip(page.first())
-                                .limit(page.count())
-                                .map(directory::json)
-                                .toList());
-        return Json.response(200, json);
+        List<Person> shown =
+                found.stream()
+                        .skip(page.first())
+                        .limit(page.count())
+                        .map(directory::describe)
+                        .toList();
+        return Json.reply(new PeoplePage("list", found.size(), shown));
     }
 
     private static Predicate<Account> filter(
@@ -153,28 +156,23 @@ public final class PeopleRoutes {
                     : account.role();
         }
 
-        ObjectNode json(Account account) {
+        Person describe(Account account) {
             GuestDetails guest = account.guest();
-            ObjectNode json =
-                    Json.object()
-                            .put("object", "person")
-                            .put("id", account.id())
-                            .put("name", account.name())
-                            .put("role", role(account).label())
-                            .put("tier", account.tier())
-                            .put("created_at", account.createdAtMillis() / 1_000)
-                            .put(
-                                    "active_at",
-                                    guest.activeDay() == 0
-                                            ? null
-                                            : TimeUnit.DAYS.toSeconds(guest.activeDay()))
-                            .put("invitation", Strings.emptyToNull(guest.invitationId()))
-                            .put("suspension", Strings.emptyToNull(account.suspension()))
-                            .put("votes", voters.contains(account.id()))
-                            .put("machines", machines.count(account.id()))
-                            .put("tokens_today", tokens.getOrDefault(account.id(), 0L))
-                            .put("reports", reports.getOrDefault(account.id(), 0));
-            return ProfileRoutes.putProfile(json, account, nowMillis);
+            return new Person(
+                    "person",
+                    account.id(),
+                    account.name(),
+                    role(account).label(),
+                    account.tier(),
+                    account.createdAtMillis() / 1_000,
+                    unlessZero(TimeUnit.DAYS.toSeconds(guest.activeDay())),
+                    unlessEmpty(guest.invitationId()),
+                    unlessEmpty(account.suspension()),
+                    voters.contains(account.id()),
+                    machines.count(account.id()),
+                    tokens.getOrDefault(account.id(), 0L),
+                    reports.getOrDefault(account.id(), 0),
+                    Profile.of(account, nowMillis));
         }
     }
 
@@ -218,8 +216,8 @@ public final class PeopleRoutes {
     }
 
     private static HttpResponse result(List<Account> changed) {
-        ObjectNode json = Json.object().put("count", changed.size());
-        changed.stream().map(Account::name).sorted().forEach(json.putArray("names")::add);
-        return Json.response(200, json);
+        return Json.reply(
+                new ChangedAccounts(
+                        changed.size(), changed.stream().map(Account::name).sorted().toList()));
     }
 }

@@ -18,8 +18,10 @@ import coop.sahkar.coordinator.state.MachineHistory;
 import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.PolicySettings;
-import coop.sahkar.governance.Tier;
 import coop.sahkar.governance.ledger.ActivityHistory;
+import coop.sahkar.governance.reply.AccountReplies.TierLimits;
+import coop.sahkar.governance.reply.AccountReplies.Usage;
+import coop.sahkar.governance.reply.ListReply;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.List;
@@ -54,7 +56,8 @@ public final class PolicyPage {
         settings.access()
                 .tiers()
                 .values()
-                .forEach(tier -> tiers.set(tier.name(), limits(tier, settings)));
+                .forEach(
+                        tier -> tiers.putPOJO(tier.name(), TierLimits.of(tier, settings.policy())));
         putLogging(page.putObject("logged"));
         putRetention(page.putArray("retained"), settings);
         putStored(page.putArray("stored"), settings.access().guests());
@@ -99,29 +102,6 @@ public final class PolicyPage {
                 proposal.changes().forEach(change -> changes.put(change.name(), change.value()));
                 entry.put("until", proposal.closesAtMillis() / 1_000);
             }
-        }
-    }
-
-    static ObjectNode limits(Tier tier, PolicySettings settings) {
-        ObjectNode json = Json.object();
-        putLimit(json, "requests_per_minute", tier.requestsPerMinute());
-        putLimit(json, "tokens_per_minute", tier.tokensPerMinute());
-        putLimit(json, "tokens_per_day", tier.tokensPerDay());
-        putLimit(json, "concurrent_sessions", tier.concurrentSessions());
-        int maxPositions = settings.policy().maxSessionPositions();
-        json.put(
-                "context_tokens",
-                tier.contextTokens() == 0
-                        ? maxPositions
-                        : Math.min(maxPositions, tier.contextTokens()));
-        return json;
-    }
-
-    private static void putLimit(ObjectNode json, String name, long limit) {
-        if (limit == 0) {
-            json.putNull(name);
-        } else {
-            json.put(name, limit);
         }
     }
 
@@ -261,24 +241,23 @@ public final class PolicyPage {
         if (used.isEmpty()) {
             return OpenAiErrors.response(Problems.notLeader());
         }
-        ObjectNode page = Json.object();
-        page.put("object", "list");
-        ArrayNode data = page.putArray("data");
-        used.get().stream()
-                .filter(entry -> all || entry.account().equals(caller.account()))
-                .forEach(entry -> data.add(json(entry)));
-        return Json.response(200, page);
+        return Json.reply(
+                ListReply.of(
+                        used.get().stream()
+                                .filter(entry -> all || entry.account().equals(caller.account()))
+                                .map(this::describe)
+                                .toList()));
     }
 
-    private ObjectNode json(UsageSnapshot used) {
-        ObjectNode json = Json.object();
-        json.put("object", "usage");
-        json.put("account", accessControl.accounts().nameOf(used.account()));
-        json.put("tier", accessControl.accounts().tierOf(used.account()));
-        json.put("requests_this_minute", used.requestsThisMinute());
-        json.put("tokens_this_minute", used.tokensThisMinute());
-        json.put("tokens_today", used.tokensToday());
-        json.put("sessions", used.sessions());
-        return json;
+    private Usage describe(UsageSnapshot used) {
+        AccountService accounts = accessControl.accounts();
+        return new Usage(
+                "usage",
+                accounts.nameOf(used.account()),
+                accounts.tierOf(used.account()),
+                used.requestsThisMinute(),
+                used.tokensThisMinute(),
+                used.tokensToday(),
+                used.sessions());
     }
 }

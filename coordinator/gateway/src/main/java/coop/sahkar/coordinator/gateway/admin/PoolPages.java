@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway.admin;
 
+import static coop.sahkar.governance.reply.ReplyJson.unlessEmpty;
+
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
@@ -15,6 +17,7 @@ import coop.sahkar.coordinator.gateway.http.Viewers;
 import coop.sahkar.coordinator.gateway.http.VisibilityPolicy;
 import coop.sahkar.coordinator.gateway.page.AddressRedactor;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
+import coop.sahkar.governance.reply.PoolReplies.Health;
 import coop.sahkar.model.capacity.ModelStates;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
@@ -153,18 +156,20 @@ public final class PoolPages {
         Optional<String> problem = pool.unreadiness();
         boolean ready = problem.isEmpty();
         PoolHealth health = pool.health();
-        ObjectNode json = Json.object();
-        json.put("status", ready ? "ready" : "not ready");
-        ArrayNode reasons = json.putArray("reasons");
-        problem.ifPresent(reason -> reasons.add("Not ready, because " + reason + "."));
-        pool.transport().tls().ifPresent(tls -> json.put("pool", poolId(tls)));
-        json.put("coordinator", health.coordinatorId());
-        json.put("leader", health.leaderId().isEmpty() ? null : health.leaderId());
-        json.put("generation", health.generation());
-        json.put("workers_present", health.presentWorkers());
-        json.put("models_ready", PoolMetrics.readyModels(pool.models()));
-        json.put("models_published", pool.models().size());
-        return Json.response(ready ? 200 : 503, json);
+        return Json.response(
+                ready ? 200 : 503,
+                new Health(
+                        ready ? "ready" : "not ready",
+                        problem.stream()
+                                .map(reason -> "Not ready, because " + reason + ".")
+                                .toList(),
+                        pool.transport().tls().map(PoolPages::poolId),
+                        health.coordinatorId(),
+                        unlessEmpty(health.leaderId()),
+                        health.generation(),
+                        health.presentWorkers(),
+                        PoolMetrics.readyModels(pool.models()),
+                        pool.models().size()));
     }
 
     /** Tells pools apart: the SHA-256 of the CA's public key. */

@@ -1,6 +1,5 @@
 package coop.sahkar.coordinator.gateway.admin;
 
-import com.google.common.base.Strings;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
@@ -11,11 +10,9 @@ import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.governance.Account;
-import coop.sahkar.governance.DonorProfile;
+import coop.sahkar.governance.reply.Profile;
 import java.util.Map;
-import java.util.Optional;
 import java.util.function.Consumer;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The HTTP endpoints for the caller's public name and application for membership. */
 public final class ProfileRoutes {
@@ -62,32 +59,16 @@ public final class ProfileRoutes {
 
     private HttpResponse change(AdminRequest request, Consumer<AdminRequest> change) {
         change.accept(request);
-        ObjectNode json = Json.object();
-        Optional.ofNullable(
-                        pool.accessControl()
-                                .accounts()
-                                .localState()
-                                .accounts()
-                                .accounts()
-                                .get(request.caller().account()))
-                .ifPresent(account -> putProfile(json, account, pool.time().unixMillis()));
-        return Json.response(200, json);
-    }
-
-    /** Adds an account's {@code public_name} and open {@code application}, each null if absent. */
-    static ObjectNode putProfile(ObjectNode json, Account account, long nowMillis) {
-        DonorProfile profile = account.profile();
-        json.put("public_name", Strings.emptyToNull(profile.publicName())).putNull("application");
-        if (account.isApplicant(nowMillis)) {
-            json.putObject("application")
-                    .put("text", profile.application())
-                    .put("created_at", profile.appliedAtMillis() / 1_000)
-                    .put(
-                            "expires_at",
-                            (profile.appliedAtMillis()
-                                            + DonorProfile.APPLICATION_LIFETIME.toMillis())
-                                    / 1_000);
+        Account account =
+                pool.accessControl()
+                        .accounts()
+                        .localState()
+                        .accounts()
+                        .accounts()
+                        .get(request.caller().account());
+        if (account == null) {
+            throw new IllegalArgumentException("This account no longer exists.");
         }
-        return json;
+        return Json.reply(Profile.of(account, pool.time().unixMillis()));
     }
 }

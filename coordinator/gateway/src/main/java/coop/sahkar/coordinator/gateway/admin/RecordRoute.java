@@ -11,13 +11,12 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.governance.record.MerkleLog;
 import coop.sahkar.governance.record.RecordPage;
 import coop.sahkar.governance.record.RecordReader;
-import coop.sahkar.proto.record.Checkpoint;
+import coop.sahkar.governance.reply.LedgerReplies.IndexedEntry;
+import coop.sahkar.governance.reply.LedgerReplies.RecordExcerpt;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Set;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /** {@code GET /v1/record}: a page of the public record, oldest entry first, with a checkpoint. */
 public final class RecordRoute {
@@ -53,23 +52,19 @@ public final class RecordRoute {
                 from.isPresent()
                         ? RecordPage.from(reader, from.getAsLong(), limit, skipped)
                         : RecordPage.before(reader, before.orElse(record.size()), limit, skipped);
-        ObjectNode json = Json.object().put("object", "list").put("size", record.size());
-        json.put("bytes", record.bytes());
-        json.set("checkpoint", pool.checkpoint(record).map(RecordRoute::json).orElse(null));
-        ArrayNode data = json.put("start", page.start()).put("end", page.end()).putArray("data");
-        page.entries()
-                .forEach(
-                        (index, entry) -> data.addObject().put("index", index).put("entry", entry));
-        return Json.response(200, json);
-    }
-
-    private static ObjectNode json(Checkpoint checkpoint) {
-        return Json.object()
-                .put("pool_id", checkpoint.poolId())
-                .put("size", checkpoint.size())
-                .put("root_hash", checkpoint.rootHash())
-                .put("key_id", checkpoint.keyId())
-                .put("signature", checkpoint.signature());
+        List<IndexedEntry> entries =
+                page.entries().entrySet().stream()
+                        .map(entry -> new IndexedEntry(entry.getKey(), entry.getValue()))
+                        .toList();
+        return Json.reply(
+                new RecordExcerpt(
+                        "list",
+                        record.size(),
+                        record.bytes(),
+                        pool.checkpoint(record),
+                        page.start(),
+                        page.end(),
+                        entries));
     }
 
     private static OptionalLong number(AdminRequest request, String name) {

@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
+import coop.sahkar.governance.reply.ReplyJson;
 import tools.jackson.core.JacksonException;
 import tools.jackson.core.JsonParser;
 import tools.jackson.core.StreamReadConstraints;
@@ -128,8 +129,13 @@ public final class Json {
                 HttpData.wrap(bytes(body)));
     }
 
-    /** Serializes a value as UTF-8 JSON. */
+    /** Creates a successful response from a record of {@code governance.reply}. */
+    public static HttpResponse reply(Record reply) {
+        return response(200, reply);
+    }
+
+    /** Serializes a value as UTF-8 JSON, and records as {@link ReplyJson} describes. */
     public static byte[] bytes(Object value) {
-        return MAPPER.writeValueAsBytes(value);
+        return ReplyJson.MAPPER.writeValueAsBytes(value);
     }
 }

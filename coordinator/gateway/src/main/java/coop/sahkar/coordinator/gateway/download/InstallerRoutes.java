@@ -17,6 +17,8 @@ import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.download.Archives.Archive;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
 import coop.sahkar.coordinator.gateway.http.OpenAiErrors;
+import coop.sahkar.governance.reply.PoolReplies.InstallCommands;
+import coop.sahkar.governance.reply.PoolReplies.Installer;
 import coop.sahkar.proto.tls.DownloadSignature;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -31,7 +33,6 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import tools.jackson.databind.node.ObjectNode;
 
 /** The routes of the installer. None needs an API key: they serve only free software. */
 public final class InstallerRoutes {
@@ -109,27 +110,33 @@ public final class InstallerRoutes {
         if (options.publicAddress() != null) {
             archives.prepare(); // A donor is about to paste the command.
         }
-        InstallScripts scripts = scripts(options.baseUrl(pool));
-        boolean isTrusted = trusted.getAsBoolean();
-        ObjectNode body = Json.object().put("version", version);
+        Optional<String> mavenVersion = Optional.empty();
         try {
-            body.put("maven_version", maven.version());
+            mavenVersion = Optional.of(maven.version());
         } catch (IOException e) {
             LOG.warn("Cannot read the Java library: {}", e.toString());
         }
-        Archives.PLATFORMS.stream()
-                .filter(name -> archives.platforms().contains(name) || llama.offers(name))
-                .forEach(body.putArray("platforms")::add);
-        body.put("sh", scripts.shCommand(isTrusted));
-        body.put("powershell", scripts.powershellCommand(isTrusted));
-        GatewayOptions.Home home = options.home();
-        if (home != null && !home.lanAddress().equals(home.publicAddress())) {
-            InstallScripts lan = scripts(home.lanAddress().url());
-            body.putObject("lan")
-                    .put("sh", lan.shCommand(false))
-                    .put("powershell", lan.powershellCommand(false));
-        }
-        return Json.response(200, body);
+        List<String> platforms =
+                Archives.PLATFORMS.stream()
+                        .filter(name -> archives.platforms().contains(name) || llama.offers(name))
+                        .toList();
+        Optional<InstallCommands> lan =
+                Optional.ofNullable(options.home())
+                        .filter(home -> !home.lanAddress().equals(home.publicAddress()))
+                        .map(home -> commands(home.lanAddress().url(), false));
+        return Json.reply(
+                new Installer(
+                        version,
+                        mavenVersion,
+                        platforms,
+                        commands(options.baseUrl(pool), trusted.getAsBoolean()),
+                        lan));
+    }
+
+    private InstallCommands commands(String baseUrl, boolean isTrusted) {
+        InstallScripts scripts = scripts(baseUrl);
+        return new InstallCommands(
+                scripts.shCommand(isTrusted), scripts.powershellCommand(isTrusted));
     }
 
     /**

@@ -2,8 +2,10 @@ package coop.sahkar.coordinator.gateway.tls;
 
 import com.linecorp.armeria.common.HttpResponse;
 import coop.sahkar.coordinator.gateway.core.Json;
+import coop.sahkar.governance.reply.PoolReplies.PublicCertificate;
 import java.time.Instant;
 import java.util.Locale;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,14 +31,11 @@ public record CertificateStatus(
 
     /** The response of {@code GET /health/certificate}. */
     public HttpResponse toResponse() {
-        return Json.response(
-                200,
-                Json.object()
-                        .put("source", source.name().toLowerCase(Locale.ROOT))
-                        .put("trusted", trusted())
-                        .put(
-                                "expires_at",
-                                expiresAt == null ? null : Long.valueOf(expiresAt.getEpochSecond()))
-                        .put("problem", problem));
+        return Json.reply(
+                new PublicCertificate(
+                        source.name().toLowerCase(Locale.ROOT),
+                        trusted(),
+                        Optional.ofNullable(expiresAt).map(Instant::getEpochSecond),
+                        Optional.ofNullable(problem)));
     }
 }

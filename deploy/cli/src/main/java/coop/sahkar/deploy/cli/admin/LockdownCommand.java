@@ -7,13 +7,14 @@ import coop.sahkar.deploy.cli.help.ActionHelp;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
+import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.PeopleReplies.LockdownStatus;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
-import tools.jackson.databind.JsonNode;
 
 /** {@code sahkar lockdown}. */
 @Command(
@@ -72,41 +73,42 @@ public final class LockdownCommand extends Subcommand {
     @Override
     public Integer call() {
         PoolHttp pool = operator.http();
-        JsonNode lockdown =
+        LockdownStatus lockdown =
                 switch (action) {
-                    case STATUS -> pool.get(PATH);
+                    case STATUS -> pool.get(PATH, LockdownStatus.class);
                     case ON ->
                             pool.post(
                                     PATH,
-                                    since == null
-                                            ? Map.of("reason", reason.strip())
-                                            : Map.of(
-                                                    "reason",
-                                                    reason.strip(),
-                                                    "since",
-                                                    PeopleCommand.unixSecondsBefore(since)));
-                    case OFF -> pool.delete(PATH);
+                                    Map.of(
+                                            "reason",
+                                            reason.strip(),
+                                            "since",
+                                            since == null
+                                                    ? 0
+                                                    : PeopleCommand.unixSecondsBefore(since)),
+                                    LockdownStatus.class);
+                    case OFF -> pool.delete(PATH, LockdownStatus.class);
                 };
         output.print(out(), () -> lockdown, () -> describe(lockdown));
         return ExitCode.OK;
     }
 
-    private static String describe(JsonNode lockdown) {
-        if (!lockdown.path("active").asBoolean(false)) {
+    private static String describe(LockdownStatus lockdown) {
+        if (!lockdown.active()) {
             return "The lockdown is off; 'sahkar lockdown on' starts one.";
         }
         return String.join(
                 "\n",
-                "The lockdown is on: " + PeopleReport.text(lockdown, "reason"),
+                "The lockdown is on: " + TerminalText.escape(lockdown.reason()),
                 "Guests cannot sign up, and callers without a key are refused.",
                 "Suspended: %s and %s%s."
                         .formatted(
-                                PeopleReport.count(lockdown.path("accounts").asLong(0), "guest"),
-                                PeopleReport.count(lockdown.path("machines").asLong(0), "machine"),
-                                lockdown.path("since").asLong(0) == 0
+                                PeopleReport.count(lockdown.accounts(), "guest"),
+                                PeopleReport.count(lockdown.machines(), "machine"),
+                                lockdown.since() == 0
                                         ? ""
                                         : " that joined since "
-                                                + PeopleReport.time(lockdown, "since")),
+                                                + PeopleReport.time(lockdown.since())),
                 "'sahkar lockdown off' ends it.");
     }
 }

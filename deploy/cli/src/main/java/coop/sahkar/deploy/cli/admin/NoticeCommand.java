@@ -5,10 +5,11 @@ import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.help.ActionHelp;
-import coop.sahkar.deploy.cli.support.Json;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.PeopleReplies.Notice;
+import coop.sahkar.governance.reply.PoolReplies.About;
 import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
@@ -67,7 +68,7 @@ public final class NoticeCommand extends Subcommand {
         }
         PoolHttp pool = operator.http();
         switch (action) {
-            case SHOW -> print(pool.get("/v1/about").path("notice").asString(""));
+            case SHOW -> print(pool.get("/v1/about", About.class).notice());
             case SET -> {
                 pool.post(PATH, Map.of("text", text));
                 print(text);
@@ -84,7 +85,7 @@ public final class NoticeCommand extends Subcommand {
     private void print(String notice) {
         output.print(
                 out(),
-                () -> Json.object("notice", notice),
+                () -> new Notice(notice),
                 () -> notice.isEmpty() ? "The pool has no notice." : TerminalText.escape(notice));
     }
 }

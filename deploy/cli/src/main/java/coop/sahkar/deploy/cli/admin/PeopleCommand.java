@@ -10,6 +10,11 @@ import coop.sahkar.deploy.cli.invite.InviteCommand;
 import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.cli.support.TimeSpan;
+import coop.sahkar.governance.reply.PeopleReplies.Block;
+import coop.sahkar.governance.reply.PeopleReplies.ChangedAccounts;
+import coop.sahkar.governance.reply.PeopleReplies.LiftedBlock;
+import coop.sahkar.governance.reply.PeopleReplies.PeoplePage;
+import coop.sahkar.governance.reply.PeopleReplies.ReportedDonor;
 import java.io.IOException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
@@ -29,7 +34,6 @@ import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
-import tools.jackson.databind.JsonNode;
 
 /** {@code sahkar people}. */
 @Command(
@@ -231,8 +235,11 @@ public final class PeopleCommand extends Subcommand {
             case DELETE -> change(Map.of(), "Deleted %s");
             case BLOCK -> block();
             case UNBLOCK -> unblock();
-            case BLOCKS -> print(operator.http().get(BLOCKS), PeopleReport::blocks);
-            case REPORTS -> print(operator.http().get("/v1/reports"), PeopleReport::reports);
+            case BLOCKS -> print(operator.http().list(BLOCKS, Block.class), PeopleReport::blocks);
+            case REPORTS ->
+                    print(
+                            operator.http().list("/v1/reports", ReportedDonor.class),
+                            PeopleReport::reports);
         }
         return ExitCode.OK;
     }
@@ -265,7 +272,7 @@ public final class PeopleCommand extends Subcommand {
         filter.put("applicants", applicants ? "true" : "");
         filter.put("first", first);
         filter.put("count", count);
-        JsonNode page = operator.http().get(PEOPLE + query(filter));
+        PeoplePage page = operator.http().get(PEOPLE + query(filter), PeoplePage.class);
         output.print(out(), () -> page, () -> PeopleReport.people(page, first));
     }
 
@@ -309,14 +316,15 @@ public final class PeopleCommand extends Subcommand {
         if (block != null) {
             body.put("block_seconds", seconds(block));
         }
-        JsonNode changed =
+        ChangedAccounts changed =
                 operator.http()
                         .post(
                                 PEOPLE
                                         + "/"
                                         + action
                                         + (action == Action.SUSPEND ? "" : publicReason()),
-                                body);
+                                body,
+                                ChangedAccounts.class);
         output.print(out(), () -> changed, () -> PeopleReport.changed(changed, result));
     }
 
@@ -324,13 +332,15 @@ public final class PeopleCommand extends Subcommand {
         if (!arguments.isEmpty()) {
             return String.join(", ", arguments);
         }
-        JsonNode page = operator.http().get(PEOPLE + query(selection) + "&role=guest&count=1");
-        return PeopleReport.count(page.path("total").asLong(0), "guest");
+        PeoplePage page =
+                operator.http()
+                        .get(PEOPLE + query(selection) + "&role=guest&count=1", PeoplePage.class);
+        return PeopleReport.count(page.total(), "guest");
     }
 
     private void block() {
         String network = onlyArgument("one IP address or network, such as 203.0.113.0/24");
-        JsonNode created =
+        Block created =
                 operator.http()
                         .post(
                                 BLOCKS,
@@ -340,18 +350,21 @@ public final class PeopleCommand extends Subcommand {
                                         "seconds",
                                         seconds(duration),
                                         "reason",
-                                        requiredReason()));
+                                        requiredReason()),
+                                Block.class);
         output.print(out(), () -> created, () -> PeopleReport.blocked(created));
     }
 
     private void unblock() {
         String id = onlyArgument("one block's id, as 'sahkar people blocks' lists it");
-        JsonNode lifted = operator.http().delete(BLOCKS + "/" + encode(id) + publicReason());
+        LiftedBlock lifted =
+                operator.http()
+                        .delete(BLOCKS + "/" + encode(id) + publicReason(), LiftedBlock.class);
         output.print(out(), () -> lifted, () -> "Lifted the block %s.".formatted(id));
     }
 
-    private void print(JsonNode list, Function<JsonNode, String> format) {
-        output.print(out(), () -> list.path("data"), () -> format.apply(list.path("data")));
+    private <T> void print(List<T> entries, Function<List<T>, String> format) {
+        output.print(out(), () -> entries, () -> format.apply(entries));
     }
 
     private String onlyArgument(String description) {

@@ -1,10 +1,15 @@
 package coop.sahkar.deploy.cli.admin;
 
+import static coop.sahkar.deploy.terminal.TerminalText.escape;
+
 import coop.sahkar.base.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
-import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.PeopleReplies.Block;
+import coop.sahkar.governance.reply.PeopleReplies.ChangedAccounts;
+import coop.sahkar.governance.reply.PeopleReplies.PeoplePage;
+import coop.sahkar.governance.reply.PeopleReplies.Person;
+import coop.sahkar.governance.reply.PeopleReplies.ReportedDonor;
 import java.util.List;
-import tools.jackson.databind.JsonNode;
 
 /** Formats the responses of the routes for accounts, blocks and reports. */
 final class PeopleReport {
@@ -13,37 +18,36 @@ final class PeopleReport {
     private PeopleReport() {}
 
     /** Formats a page of accounts, which follows {@code first} others. */
-    static String people(JsonNode page, int first) {
-        JsonNode people = page.path("data");
+    static String people(PeoplePage page, int first) {
+        List<Person> people = page.data();
         if (people.isEmpty()) {
             return "No accounts match; 'sahkar invite' creates a link for a new one.";
         }
         Table table =
                 new Table("NAME", "ROLE", "TIER", "JOINED", "MACHINES", "TOKENS TODAY", "REPORTS");
         StringBuilder notes = new StringBuilder();
-        for (JsonNode person : people) {
-            String suspension = text(person, "suspension");
+        for (Person person : people) {
+            String name = escape(person.name());
             table.row(
-                    text(person, "name"),
-                    text(person, "role") + (suspension.isEmpty() ? "" : ", suspended"),
-                    text(person, "tier"),
-                    time(person, "created_at"),
-                    person.path("machines").asInt(0),
-                    person.path("tokens_today").asLong(0),
-                    person.path("reports").asInt(0));
-            if (person.hasNonNull("application")) {
-                notes.append(
-                        "%s applies for membership: %s\n"
-                                .formatted(
-                                        text(person, "name"),
-                                        text(person.path("application"), "text")));
-            }
-            if (!suspension.isEmpty()) {
-                notes.append("%s is suspended: %s\n".formatted(text(person, "name"), suspension));
-            }
+                    name,
+                    escape(person.role()) + (person.suspension().isEmpty() ? "" : ", suspended"),
+                    escape(person.tier()),
+                    time(person.createdAt()),
+                    person.machines(),
+                    person.tokensToday(),
+                    person.reports());
+            person.profile()
+                    .application()
+                    .ifPresent(application ->
+                            notes.append(
+                                    "%s applies for membership: %s\n"
+                                            .formatted(name, escape(application.text()))));
+            person.suspension()
+                    .ifPresent(reason ->
+                            notes.append("%s is suspended: %s\n".formatted(name, escape(reason))));
         }
         long next = (long) first + people.size();
-        long more = page.path("total").asLong(0) - next;
+        long more = page.total() - next;
         if (more > 0) {
             notes.append("... %d more; add --first %d for the next page.\n".formatted(more, next));
         }
@@ -54,18 +58,13 @@ final class PeopleReport {
      * Formats the result of an action; {@code template} has one placeholder, for the number of
      * accounts.
      */
-    static String changed(JsonNode result, String template) {
-        long count = result.path("count").asLong(0);
+    static String changed(ChangedAccounts result, String template) {
+        long count = result.count();
         if (count == 0) {
             return "No account was changed; 'sahkar people' lists them.";
         }
-        List<String> names =
-                result.path("names")
-                        .valueStream()
-                        .limit(MAX_NAMES)
-                        .map(JsonNode::asString)
-                        .toList();
-        return TerminalText.escape(
+        List<String> names = result.names().stream().limit(MAX_NAMES).toList();
+        return escape(
                 "%s: %s%s."
                         .formatted(
                                 template.formatted(count(count, "account")),
@@ -75,33 +74,36 @@ final class PeopleReport {
                                         : ""));
     }
 
-    static String blocked(JsonNode block) {
+    static String blocked(Block block) {
         return "Blocked %s until %s; to lift the block, run 'sahkar people unblock %s'."
-                .formatted(text(block, "network"), time(block, "expires_at"), text(block, "id"));
+                .formatted(
+                        escape(block.network().orElse("")),
+                        time(block.expiresAt()),
+                        escape(block.id()));
     }
 
-    static String blocks(JsonNode blocks) {
+    static String blocks(List<Block> blocks) {
         Table table = new Table("BLOCK", "NETWORK", "EXPIRES", "REASON");
-        for (JsonNode block : blocks) {
+        for (Block block : blocks) {
             table.row(
-                    text(block, "id"),
-                    block.hasNonNull("network") ? text(block, "network") : "(of a sign-up)",
-                    time(block, "expires_at"),
-                    text(block, "reason"));
+                    escape(block.id()),
+                    escape(block.network().orElse("(of a sign-up)")),
+                    time(block.expiresAt()),
+                    escape(block.reason()));
         }
         return blocks.isEmpty() ? "No network is blocked." : table.toString();
     }
 
-    static String reports(JsonNode donors) {
+    static String reports(List<ReportedDonor> donors) {
         Table table = new Table("DONOR", "REPORTERS", "WRONG", "HARMFUL", "SPAM", "LAST");
-        for (JsonNode donor : donors) {
+        for (ReportedDonor donor : donors) {
             table.row(
-                    text(donor, "donor") + (donor.path("guest").asBoolean(false) ? " (guest)" : ""),
-                    donor.path("reporters").asInt(0),
-                    donor.at("/categories/wrong").asInt(0),
-                    donor.at("/categories/harmful").asInt(0),
-                    donor.at("/categories/spam").asInt(0),
-                    time(donor, "last_at"));
+                    escape(donor.donor()) + (donor.guest() ? " (guest)" : ""),
+                    donor.reporters(),
+                    donor.categories().getOrDefault("wrong", 0L),
+                    donor.categories().getOrDefault("harmful", 0L),
+                    donor.categories().getOrDefault("spam", 0L),
+                    time(donor.lastAt()));
         }
         return donors.isEmpty()
                 ? "No response has been reported."
@@ -112,12 +114,7 @@ final class PeopleReport {
         return "%d %s%s".formatted(count, noun, count == 1 ? "" : "s");
     }
 
-    /** Returns a text field, safe to print; empty if it is null. */
-    static String text(JsonNode json, String field) {
-        return json.hasNonNull(field) ? TerminalText.escape(json.path(field).asString("")) : "";
-    }
-
-    static String time(JsonNode json, String field) {
-        return HumanFormat.timestamp(json.path(field).asLong(0) * 1_000);
+    static String time(long unixSeconds) {
+        return HumanFormat.timestamp(unixSeconds * 1_000);
     }
 }

@@ -6,6 +6,9 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.cli.support.Json;
+import coop.sahkar.governance.reply.AccountReplies.MachineToken;
+import coop.sahkar.governance.reply.ListReply;
+import coop.sahkar.governance.reply.ReplyJson;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.JoinToken;
@@ -42,6 +45,7 @@ import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.TrustManager;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.core.JacksonException;
+import tools.jackson.databind.JavaType;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -55,7 +59,7 @@ public final class PoolHttp {
     private static final int MAX_RESPONSE_BYTES = 1 << 20;
     private static final int TOKEN_ATTEMPTS = 3;
     private static final int MAX_ADDRESSES_PER_NAME = 6;
-    private static final JsonMapper MAPPER = new JsonMapper();
+    private static final JsonMapper MAPPER = ReplyJson.MAPPER;
     private static final EnvProxySelector PROXIES = EnvProxySelector.forPools(System.getenv());
 
     private final List<String> addresses;
@@ -150,16 +154,57 @@ public final class PoolHttp {
         }
     }
 
-    public JsonNode get(String path) {
-        return send("GET", path, null);
+    /** Reads a reply, which is a record of {@code governance.reply}. */
+    public <T> T get(String path, Class<T> reply) {
+        return bind(send("GET", path, null), reply);
     }
 
-    public JsonNode post(String path, Map<String, ?> body) {
-        return send("POST", path, body);
+    /** Reads the entries of a {@link ListReply}. */
+    public <T> List<T> list(String path, Class<T> entry) {
+        return entries(send("GET", path, null), entry);
     }
 
-    public JsonNode delete(String path) {
-        return send("DELETE", path, null);
+    /** Reads the entries of the {@link ListReply} to a query that is sent as a body. */
+    public <T> List<T> list(String path, Map<String, ?> body, Class<T> entry) {
+        return entries(send("POST", path, body), entry);
+    }
+
+    public <T> T post(String path, Map<String, ?> body, Class<T> reply) {
+        return bind(send("POST", path, body), reply);
+    }
+
+    public void post(String path, Map<String, ?> body) {
+        send("POST", path, body);
+    }
+
+    public <T> T delete(String path, Class<T> reply) {
+        return bind(send("DELETE", path, null), reply);
+    }
+
+    public void delete(String path) {
+        send("DELETE", path, null);
+    }
+
+    private static <T> List<T> entries(JsonNode list, Class<T> entry) {
+        ListReply<T> reply =
+                bind(list, MAPPER.getTypeFactory().constructParametricType(ListReply.class, entry));
+        return reply.data();
+    }
+
+    private static <T> T bind(JsonNode json, Class<T> reply) {
+        return reply.cast(bind(json, MAPPER.constructType(reply)));
+    }
+
+    @SuppressWarnings("TypeParameterUnusedInFormals") // a JavaType has no type parameter
+    private static <T> T bind(JsonNode json, JavaType reply) {
+        try {
+            return MAPPER.treeToValue(json, reply);
+        } catch (JacksonException _) {
+            // The exception's message may quote a key.
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "The server's reply is not that of a pool of 0.4.0 or later; check the address, or ask the pool's operator to upgrade it.");
+        }
     }
 
     /**
@@ -170,9 +215,11 @@ public final class PoolHttp {
         for (int attempt = 1; ; attempt++) {
             try {
                 return JoinToken.parse(
-                        post("/v1/account/machines", Map.of("role", role.word()))
-                                .path("token")
-                                .asString(""));
+                        post(
+                                        "/v1/account/machines",
+                                        Map.of("role", role.word()),
+                                        MachineToken.class)
+                                .token());
             } catch (CommandFailure failure) {
                 boolean broke =
                         failure.getCause() instanceof IOException e && !failedBeforeSending(e);

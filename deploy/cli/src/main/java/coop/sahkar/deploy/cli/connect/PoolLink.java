@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.connect;
 
+import coop.sahkar.governance.reply.PoolReplies.About;
 import coop.sahkar.proto.tls.InvitationLink;
 import java.io.ByteArrayInputStream;
 import java.nio.charset.StandardCharsets;
@@ -11,7 +12,6 @@ import java.util.Collection;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import tools.jackson.databind.JsonNode;
 
 /**
  * What {@code sahkar join} accepts: an invitation, a device link ({@code BASE/account#SECRET.PIN}),
@@ -84,14 +84,14 @@ public record PoolLink(Type type, InvitationLink parts) {
     }
 
     /** Writes a device link to the pool that {@code GET /v1/about} describes. */
-    public static String deviceLink(JsonNode about, String secret) {
-        String baseUrl = about.path("base_url").asString("");
+    public static String deviceLink(About about, String secret) {
+        String baseUrl = about.baseUrl();
         return baseUrl + "/account#" + new InvitationLink(baseUrl, secret, pinOf(about)).fragment();
     }
 
     /** Returns the pin of the CA in {@code GET /v1/about}; empty unless there is exactly one. */
-    public static String pinOf(JsonNode about) {
-        byte[] pem = about.path("ca_certificate").asString("").getBytes(StandardCharsets.UTF_8);
+    public static String pinOf(About about) {
+        byte[] pem = about.caCertificate().orElse("").getBytes(StandardCharsets.UTF_8);
         try {
             Collection<? extends Certificate> certificates =
                     CertificateFactory.getInstance("X.509")

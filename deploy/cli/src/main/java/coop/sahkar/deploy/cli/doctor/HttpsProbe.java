@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.governance.reply.ReplyJson;
 import coop.sahkar.proto.tls.PublicTrust;
 import io.grpc.netty.shaded.io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import java.io.IOException;
@@ -12,6 +13,7 @@ import java.security.GeneralSecurityException;
 import java.security.cert.X509Certificate;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLContext;
@@ -19,7 +21,7 @@ import javax.net.ssl.SSLSocket;
 import tools.jackson.core.JacksonException;
 import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.json.JsonMapper;
+import tools.jackson.databind.ObjectReader;
 import tools.jackson.databind.node.MissingNode;
 
 /**
@@ -33,8 +35,17 @@ record HttpsProbe(List<X509Certificate> chain, JsonNode body) {
     private static final int MAX_RESPONSE_BYTES = 16 * 1024;
 
     /** The end of a chunked response follows the body. */
-    private static final JsonMapper JSON =
-            JsonMapper.builder().disable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS).build();
+    private static final ObjectReader JSON =
+            ReplyJson.MAPPER.reader().without(DeserializationFeature.FAIL_ON_TRAILING_TOKENS);
+
+    /** Returns the body as a record of {@code governance.reply}; empty if it is something else. */
+    <T> Optional<T> reply(Class<T> type) {
+        try {
+            return Optional.ofNullable(JSON.treeToValue(body, type));
+        } catch (JacksonException _) {
+            return Optional.empty();
+        }
+    }
 
     /**
      * Sends a GET request.

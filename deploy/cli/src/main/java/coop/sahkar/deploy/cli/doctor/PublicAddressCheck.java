@@ -4,6 +4,9 @@ import coop.sahkar.base.net.AddressScope;
 import coop.sahkar.base.net.PublicAddress;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
 import coop.sahkar.deploy.cli.support.Endpoint;
+import coop.sahkar.governance.reply.PoolReplies.Health;
+import coop.sahkar.governance.reply.PoolReplies.PublicCertificate;
+import coop.sahkar.governance.reply.PoolReplies.Reachability;
 import coop.sahkar.proto.tls.Hosts;
 import io.grpc.netty.shaded.io.netty.util.NetUtil;
 import java.io.IOException;
@@ -22,8 +25,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
-import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.node.MissingNode;
 
 /**
  * Checks a pool's public name as a visitor would use it: DNS, port, certificate, and the addresses
@@ -86,7 +87,7 @@ final class PublicAddressCheck {
      */
     void checkPublic(PublicAddress name, List<String> gateways) throws InterruptedException {
         Optional<HttpsProbe> inside = tryGet(name, known, "/health");
-        String poolId = inside.map(probe -> probe.body().path("pool").asString("")).orElse("");
+        String poolId = inside.map(PublicAddressCheck::poolId).orElse("");
         List<InetSocketAddress> reached = new ArrayList<>();
         for (InetAddress address : resolve(name)) {
             InetSocketAddress target = new InetSocketAddress(address, name.port());
@@ -129,6 +130,10 @@ final class PublicAddressCheck {
         }
     }
 
+    private static String poolId(HttpsProbe health) {
+        return health.reply(Health.class).flatMap(Health::pool).orElse("");
+    }
+
     private static String list(List<InetAddress> addresses) {
         return addresses.stream().map(NetUtil::toAddressString).collect(Collectors.joining(", "));
     }
@@ -142,8 +147,8 @@ final class PublicAddressCheck {
                                         finding.type() == FindingType.PUBLIC_NAME_PRIVATE),
                         responds,
                         tryGet(name, known, "/health/reachability")
-                                .map(HttpsProbe::body)
-                                .orElse(MissingNode.getInstance()));
+                                .flatMap(probe -> probe.reply(Reachability.class))
+                                .orElse(new Reachability(false, Optional.empty())));
         if (verdict.confirmed()) {
             findings.removeIf(finding -> finding.type() == FindingType.PUBLIC_PORT_UNREACHABLE);
         }
@@ -185,8 +190,8 @@ final class PublicAddressCheck {
         Urgency urgency =
                 target.getAddress() instanceof Inet6Address ? Urgency.SOON : unreachable();
         try {
-            JsonNode health = HttpsProbe.get(name, target, "/health", timeoutMillis).body();
-            if (!poolId.isEmpty() && health.path("pool").asString("").equals(poolId)) {
+            HttpsProbe health = HttpsProbe.get(name, target, "/health", timeoutMillis);
+            if (!poolId.isEmpty() && poolId(health).equals(poolId)) {
                 notes.add("Checked: %s reaches this pool at %s.".formatted(name.url(), address));
                 return true;
             }
@@ -223,10 +228,11 @@ final class PublicAddressCheck {
         } else if (expiry.isBefore(now.plus(EXPIRY_WARNING))) {
             add(Urgency.SOON, FindingType.PUBLIC_CERTIFICATE_EXPIRING, dated);
         }
-        String problem = printable(probe.body().path("problem").asString(""));
+        Optional<PublicCertificate> reported = probe.reply(PublicCertificate.class);
+        String problem = printable(reported.flatMap(PublicCertificate::problem).orElse(""));
         Map<String, Object> explained = Map.of("name", name.host(), "reason", problem);
         boolean trustedHere = probe.isTrustedHere();
-        if (!trustedHere && !probe.body().path("trusted").asBoolean(false)) {
+        if (!trustedHere && reported.filter(PublicCertificate::trusted).isEmpty()) {
             Urgency urgency = problem.isEmpty() ? Urgency.LATER : Urgency.SOON;
             add(urgency, FindingType.PUBLIC_CERTIFICATE_UNTRUSTED, explained);
         } else if (!problem.isEmpty()) {

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli.doctor;
 
 import coop.sahkar.base.HumanFormat;
+import coop.sahkar.governance.reply.PoolReplies.Reachability;
 import java.time.Duration;
-import tools.jackson.databind.JsonNode;
 
 /**
  * Whether friends can reach the pool that this machine runs. Many routers have no hairpin NAT, so a
@@ -27,15 +27,15 @@ record ReachabilityVerdict(boolean confirmed, String text) {
      * @param contact the response of {@code GET /health/reachability}
      */
     static ReachabilityVerdict of(
-            String url, boolean isPrivate, boolean responds, JsonNode contact) {
-        boolean tunnel = contact.path("tunnel").asBoolean(false);
+            String url, boolean isPrivate, boolean responds, Reachability contact) {
+        boolean tunnel = contact.tunnel();
         if (tunnel && !responds) {
             return new ReachabilityVerdict(
                     false,
                     "Friends cannot reach this pool: the tunnel at %s does not lead to it. Start the tunnel, and check its address and whether it sends the PROXY protocol (docs/guides/home.md)."
                             .formatted(url));
         }
-        long seconds = contact.path("seconds_since_contact").asLong(-1);
+        long seconds = contact.secondsSinceContact().orElse(-1L);
         String evidence =
                 seconds < 0
                         ? "no connection has come from the internet"

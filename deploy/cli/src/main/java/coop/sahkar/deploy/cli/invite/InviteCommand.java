@@ -13,15 +13,18 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.QrCode;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.Table;
+import coop.sahkar.governance.reply.PoolReplies.PublicCertificate;
+import coop.sahkar.governance.reply.SignupReplies.InvitationInfo;
+import coop.sahkar.governance.reply.SignupReplies.NewInvitation;
 import coop.sahkar.proto.Limits;
 import java.net.URI;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
-import tools.jackson.databind.JsonNode;
 
 /** {@code sahkar invite}. */
 @Command(
@@ -106,23 +109,25 @@ public final class InviteCommand extends Subcommand {
     }
 
     private void create(PoolHttp pool) {
-        JsonNode created =
+        NewInvitation created =
                 pool.post(
                         PATH,
-                        Map.of("days", days, "uses", uses, "role", role.toLowerCase(Locale.ROOT)));
-        String link = created.path("link").asString("");
+                        Map.of("days", days, "uses", uses, "role", role.toLowerCase(Locale.ROOT)),
+                        NewInvitation.class);
+        InvitationInfo invitation = created.invitation();
+        String link = created.link();
         if (StandardStreams.isStderrTerminal()) {
-            note(QrCode.render(created.path("qr").valueStream().map(JsonNode::asString).toList()));
+            note(QrCode.render(created.qr()));
         }
         output.print(out(), () -> created, () -> link);
         note(
                 "This link admits %d %s%s until %s. It is shown only once; to revoke it, run 'sahkar invite revoke %s'."
                         .formatted(
                                 uses,
-                                created.path("role").asString(""),
+                                invitation.role(),
                                 uses == 1 ? "" : "s",
-                                expiry(created),
-                                created.path("id").asString("")));
+                                expiry(invitation),
+                                invitation.id()));
         warnAboutLink(pool, link);
     }
 
@@ -145,14 +150,14 @@ public final class InviteCommand extends Subcommand {
 
     private static boolean hasTrustedCertificate(PoolHttp pool) {
         try {
-            return pool.get("/health/certificate").path("trusted").asBoolean(false);
+            return pool.get("/health/certificate", PublicCertificate.class).trusted();
         } catch (CommandFailure _) {
             return false; // The link exists already, so the command must not fail.
         }
     }
 
     private void list(PoolHttp pool) {
-        JsonNode invitations = pool.get(PATH).path("data");
+        List<InvitationInfo> invitations = pool.list(PATH, InvitationInfo.class);
         output.print(
                 out(),
                 () -> invitations,
@@ -162,24 +167,22 @@ public final class InviteCommand extends Subcommand {
                                 : table(invitations));
     }
 
-    private static Table table(JsonNode invitations) {
+    private static Table table(List<InvitationInfo> invitations) {
         Table table = new Table("INVITATION", "BY", "ROLE", "USES LEFT", "EXPIRES", "STATE");
-        for (JsonNode invitation : invitations) {
+        for (InvitationInfo invitation : invitations) {
             table.row(
-                    invitation.path("id").asString(""),
-                    invitation.hasNonNull("created_by")
-                            ? invitation.path("created_by").asString("")
-                            : "(coordinator)",
-                    invitation.path("role").asString(""),
-                    invitation.path("uses_left").asInt(0),
+                    invitation.id(),
+                    invitation.createdBy().orElse("(coordinator)"),
+                    invitation.role(),
+                    invitation.usesLeft(),
                     expiry(invitation),
-                    invitation.path("state").asString(""));
+                    invitation.state());
         }
         return table;
     }
 
-    private static String expiry(JsonNode invitation) {
-        return HumanFormat.timestamp(invitation.path("expires_at").asLong(0) * 1_000);
+    private static String expiry(InvitationInfo invitation) {
+        return HumanFormat.timestamp(invitation.expiresAt() * 1_000);
     }
 
     /**
@@ -196,7 +199,8 @@ public final class InviteCommand extends Subcommand {
     }
 
     private void revoke() {
-        JsonNode revoked = operator.http().delete(PATH + "/" + checkedId(id));
+        InvitationInfo revoked =
+                operator.http().delete(PATH + "/" + checkedId(id), InvitationInfo.class);
         output.print(
                 out(),
                 () -> revoked,

@@ -8,20 +8,20 @@ import coop.sahkar.deploy.cli.connect.PoolLink;
 import coop.sahkar.deploy.cli.connect.PoolLocator;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.PoolReplies.About;
 import coop.sahkar.proto.tls.InvitationLink;
 import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.util.Collections;
 import java.util.List;
 import javax.net.ssl.SSLException;
-import tools.jackson.databind.JsonNode;
 
 /**
  * The pool that an invitation link points to, verified against the link's pin.
  *
  * @param about the response of {@code GET /v1/about}
  */
-record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
+record InvitedPool(InvitationLink link, PoolHttp http, About about) {
     /** Connects without sending the link's secret. */
     static InvitedPool connect(InvitationLink link, Path data) {
         List<String> address = List.of(link.baseUrl().replaceFirst("^https?://", ""));
@@ -56,7 +56,7 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
     /** A publicly trusted certificate vouches for the pool's own CA. */
     private static InvitedPool connectWithoutPin(String baseUrl, PoolHttp http) {
         try {
-            JsonNode about = http.get("/v1/about");
+            About about = http.get("/v1/about", About.class);
             return new InvitedPool(
                     new InvitationLink(baseUrl, "", PoolLink.pinOf(about)), http, about);
         } catch (CommandFailure failure) {
@@ -72,7 +72,7 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
     }
 
     private static InvitedPool connect(InvitationLink link, PoolHttp http) {
-        return new InvitedPool(link, http, http.get("/v1/about"));
+        return new InvitedPool(link, http, http.get("/v1/about", About.class));
     }
 
     boolean hasAuthority(X509Certificate authority) {
@@ -87,12 +87,12 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
 
     /** The CA certificate; empty for a pool without TLS. */
     String caPem() {
-        return link.pin().isEmpty() ? "" : about.path("ca_certificate").asString("");
+        return link.pin().isEmpty() ? "" : about.caCertificate().orElse("");
     }
 
     /** The addresses at which commands and nodes reach the pool. */
     List<String> coordinators() {
-        return about.path("coordinators").valueStream().map(JsonNode::asString).toList();
+        return about.coordinators();
     }
 
     String baseUrl() {
@@ -100,12 +100,12 @@ record InvitedPool(InvitationLink link, PoolHttp http, JsonNode about) {
     }
 
     String name() {
-        String name = about.path("name").asString("");
+        String name = about.name();
         return name.isEmpty() ? "the pool" : TerminalText.escape(name);
     }
 
     String contact() {
-        String contact = about.path("contact").asString("");
+        String contact = about.contact();
         return contact.isEmpty() ? "its operator" : TerminalText.escape(contact);
     }
 }

@@ -19,6 +19,9 @@ import coop.sahkar.deploy.cli.support.OutputOption;
 import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
+import coop.sahkar.governance.reply.SignupReplies.AccountAccess;
+import coop.sahkar.governance.reply.SignupReplies.InvitationCheck;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.InvitationLink;
 import coop.sahkar.proto.tls.Joining;
@@ -36,8 +39,6 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
-import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.node.JsonNodeFactory;
 
 /** {@code sahkar join}. */
 @Command(
@@ -111,19 +112,15 @@ public final class JoinCommand extends Subcommand {
         }
         SignedIn known = obtainKey(pool, given, saved);
         boolean isNew = known.apiKey().isEmpty();
-        JsonNode account = isNew ? signUp(pool, given) : signIn(pool, known);
+        AccountAccess account = isNew ? signUp(pool, given) : signIn(pool, known);
         SavedAccount joined =
                 new SavedAccount(
-                        folder,
-                        account.path("account").asString(""),
-                        account.path("key").asString(known.apiKey()),
-                        pool.coordinators(),
-                        link.pin());
-        String role = account.path("role").asString("");
+                        folder, account.account(), account.key(), pool.coordinators(), link.pin());
+        String role = account.role();
         String code =
                 isNew && !role.equals(GUEST)
                         ? createRecoveryCode(pool, joined)
-                        : account.path("recovery_code").asString("");
+                        : account.recoveryCode().orElse("");
         // The key is printed first, so that it is not lost if saving fails.
         report(pool, joined, role, isNew, code);
         if (!known.recoveryCode().isEmpty()) {
@@ -223,7 +220,7 @@ public final class JoinCommand extends Subcommand {
     }
 
     private static void requireOpenSignup(InvitedPool pool, PoolLink given) {
-        if (!pool.about().path("open_signup").asBoolean(false)) {
+        if (!pool.about().openSignup()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "This pool requires an invitation link, which looks like https://HOST/invite#...; ask %s for one. To sign in instead, add --recovery-code or set SAHKAR_API_KEY."
@@ -265,16 +262,18 @@ public final class JoinCommand extends Subcommand {
         return "";
     }
 
-    private JsonNode signUp(InvitedPool pool, PoolLink given) throws IOException {
+    private AccountAccess signUp(InvitedPool pool, PoolLink given) throws IOException {
         boolean invited = given.type() == PoolLink.Type.INVITATION;
         String secret = invited ? pool.link().fragment() : "";
         try {
             boolean guest =
                     !invited
                             || pool.http()
-                                    .post("/v1/signup/check", Map.of("secret", secret))
-                                    .path("role")
-                                    .asString("")
+                                    .post(
+                                            "/v1/signup/check",
+                                            Map.of("secret", secret),
+                                            InvitationCheck.class)
+                                    .role()
                                     .equals(GUEST);
             PoolWarnings.beforeSignup(pool.about(), guest).forEach(this::note);
             return pool.http()
@@ -290,7 +289,8 @@ public final class JoinCommand extends Subcommand {
                                             ? ""
                                             : DeviceKey.loadOrCreate(data.path(DeviceKey.FILE))
                                                     .publicKey()
-                                                    .encoded()));
+                                                    .encoded()),
+                            AccountAccess.class);
         } catch (CommandFailure refused) {
             String hint =
                     switch (PoolHttp.ApiError.codeOf(refused)) {
@@ -316,22 +316,20 @@ public final class JoinCommand extends Subcommand {
         return readLine();
     }
 
-    private static JsonNode signIn(InvitedPool pool, SignedIn known) {
+    private static AccountAccess signIn(InvitedPool pool, SignedIn known) {
         if (!known.recoveryCode().isEmpty()) {
             // No further request may fail before the guest has seen the new code.
-            return JsonNodeFactory.instance
-                    .objectNode()
-                    .put("account", known.name())
-                    .put("role", GUEST)
-                    .put("recovery_code", known.recoveryCode());
+            return new AccountAccess(
+                    known.name(), GUEST, known.apiKey(), Optional.of(known.recoveryCode()));
         }
-        JsonNode account = pool.http().withKey(known.apiKey()).get("/v1/account");
-        if (!account.hasNonNull("account")) {
+        OwnAccount own = pool.http().withKey(known.apiKey()).get("/v1/account", OwnAccount.class);
+        if (own.account().isEmpty()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "The API key is not one of this pool's, which begin with sk-sahkar-. To create an account, add --name NAME.");
         }
-        return account;
+        return new AccountAccess(
+                own.account().get(), own.role().orElse(""), known.apiKey(), Optional.empty());
     }
 
     private void report(

@@ -4,6 +4,8 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.NodeMembership;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.governance.reply.AccountReplies.Claim;
+import coop.sahkar.governance.reply.AccountReplies.OwnMachine;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -15,7 +17,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Consumer;
-import tools.jackson.databind.JsonNode;
 
 /**
  * {@code sahkar member claim}: proves the ownership of this machine's worker, and claims its
@@ -29,7 +30,8 @@ final class CreditClaim {
     /** Returns the claimed micro-credits by worker id. */
     static Map<String, Long> run(PoolHttp pool, Path workerFolder, Consumer<String> note) {
         NodeMembership worker = NodeMembership.load(workerFolder);
-        List<String> owned = pool.get(MACHINES).findValuesAsString("id");
+        List<String> owned =
+                pool.list(MACHINES, OwnMachine.class).stream().map(OwnMachine::id).toList();
         worker.credentials()
                 .filter(node -> !owned.contains(node.name().id()))
                 .ifPresent(node -> {
@@ -37,14 +39,11 @@ final class CreditClaim {
                     note.accept("%s now belongs to your account.".formatted(node.name().id()));
                 });
         Map<String, Long> claimed = new TreeMap<>();
-        for (JsonNode machine : pool.get(MACHINES).path("data")) {
-            String id = machine.path("id").asString("");
-            if (machine.path("unclaimed_micros").asLong(0) > 0) {
-                claimed.put(
-                        id,
-                        pool.post(MACHINES + "/" + id + "/claim", Map.of())
-                                .path("claimed_micros")
-                                .asLong(0));
+        for (OwnMachine machine : pool.list(MACHINES, OwnMachine.class)) {
+            if (machine.unclaimedMicros() > 0) {
+                Claim claim =
+                        pool.post(MACHINES + "/" + machine.id() + "/claim", Map.of(), Claim.class);
+                claimed.put(machine.id(), claim.claimedMicros());
             }
         }
         return claimed;

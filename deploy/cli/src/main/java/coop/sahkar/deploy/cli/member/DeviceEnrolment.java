@@ -5,6 +5,10 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.support.MachineName;
+import coop.sahkar.governance.reply.MemberReplies.DeviceInfo;
+import coop.sahkar.governance.reply.MemberReplies.OwnStanding;
+import coop.sahkar.governance.reply.MemberReplies.Standing;
+import coop.sahkar.governance.reply.SignupReplies.AccountAccess;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.Member;
@@ -21,7 +25,6 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import tools.jackson.databind.JsonNode;
 
 /** Creates recovery codes and device links, and signs this machine in with them or with its key. */
 public final class DeviceEnrolment {
@@ -77,20 +80,18 @@ public final class DeviceEnrolment {
      */
     public void nameDevice() {
         try {
-            Standing standing = Standing.fetch(pool);
+            OwnStanding own = Standings.fetch(pool);
             String id =
                     DeviceKey.load(keyFile)
-                            .filter(standing::has)
+                            .filter(key -> key.signsFor(own.standing()))
                             .map(key -> key.publicKey().id())
                             .orElse("");
-            JsonNode details = standing.details(id);
-            String name = details.path("name").asString("");
-            if (!id.isEmpty()
-                    && standing.json().has("device_details")
-                    && (name.isEmpty() || !details.path("has_this_key").asBoolean(false))) {
+            DeviceInfo details = own.details(id);
+            String name = details.name();
+            if (!id.isEmpty() && (name.isEmpty() || !details.hasThisKey())) {
                 String host = MachineName.byDefault(null);
                 pool.post(
-                        Standing.PATH + "/" + id,
+                        Standings.PATH + "/" + id,
                         Map.of(
                                 "name",
                                 name.isEmpty()
@@ -103,25 +104,20 @@ public final class DeviceEnrolment {
     }
 
     private KeySeed register(Kind kind) {
-        Standing standing = Standing.fetch(pool);
-        if (!standing.json().has("recovery_code")) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "This pool has no recovery codes or device links until all its coordinators are upgraded; add a device with 'sahkar member register'.");
-        }
+        Standing standing = Standings.fetch(pool).standing();
         DeviceKey key =
                 DeviceKey.load(keyFile)
-                        .filter(standing::has)
+                        .filter(device -> device.signsFor(standing))
                         .orElseThrow(() ->
                                 new CommandFailure(
                                         ExitCode.FAILED,
                                         "This machine is not one of your devices; use a registered one, or run 'sahkar member register'."));
         Session session = new Session(standing);
-        if (kind == Kind.LINK || !standing.isLinkValid()) {
-            session.remove(key, standing.link());
+        if (kind == Kind.LINK || !standing.hasValidLink()) {
+            standing.linkDevice().ifPresent(id -> session.remove(key, id));
         }
         if (kind == Kind.RECOVERY_CODE) {
-            session.remove(key, standing.recoveryCode());
+            standing.recoveryCode().ifPresent(id -> session.remove(key, id));
         }
         KeySeed seed = KeySeed.generate(new SecureRandom());
         session.submit(key, new Statement.AddDevice(seed.key().publicKey()), kind);
@@ -140,7 +136,7 @@ public final class DeviceEnrolment {
         if (!guestCode.find()) {
             return useSeed(KeySeed.ofRecoveryCode(text), savedName);
         }
-        JsonNode guest =
+        AccountAccess guest =
                 pool.withKey("")
                         .post(
                                 "/v1/signup/recover",
@@ -149,11 +145,9 @@ public final class DeviceEnrolment {
                                         guestCode
                                                 .group()
                                                 .replaceAll("\\s", "")
-                                                .toLowerCase(Locale.ROOT)));
-        return new SignedIn(
-                guest.path("account").asString(""),
-                guest.path("key").asString(""),
-                guest.path("recovery_code").asString(""));
+                                                .toLowerCase(Locale.ROOT)),
+                                AccountAccess.class);
+        return new SignedIn(guest.account(), guest.key(), guest.recoveryCode().orElse(""));
     }
 
     private SignedIn useSeed(KeySeed seed, String savedName) {
@@ -161,7 +155,7 @@ public final class DeviceEnrolment {
         String id = code.publicKey().id();
         Standing standing =
                 code.lookUp(pool).stream()
-                        .filter(found -> found.recoveryCode().equals(id))
+                        .filter(found -> found.recoveryCode().equals(Optional.of(id)))
                         .findFirst()
                         .orElseThrow(() ->
                                 new CommandFailure(
@@ -170,16 +164,17 @@ public final class DeviceEnrolment {
         requireSameAccount(standing, savedName);
         DeviceKey device = DeviceKey.loadOrCreate(keyFile);
         Session session = new Session(standing);
-        if (!standing.has(device)) {
-            if (standing.devices().size() >= Member.MAX_DEVICES) {
+        if (!device.signsFor(standing)) {
+            List<String> devices = standing.member().devices();
+            if (devices.size() >= Member.MAX_DEVICES) {
                 // The pool lists the least recently used key first.
                 String spare =
-                        standing.link().isEmpty()
-                                ? standing.devices().stream()
-                                        .filter(other -> !other.equals(id))
-                                        .findFirst()
-                                        .orElseThrow()
-                                : standing.link();
+                        standing.linkDevice()
+                                .or(() ->
+                                        devices.stream()
+                                                .filter(other -> !other.equals(id))
+                                                .findFirst())
+                                .orElseThrow();
                 session.remove(code, spare);
                 notes.accept(
                         "You had %d signing keys, so the least needed one, %s, was removed."
@@ -200,7 +195,8 @@ public final class DeviceEnrolment {
         String id = link.publicKey().id();
         Standing standing =
                 link.lookUp(pool).stream()
-                        .filter(found -> found.link().equals(id) && found.isLinkValid())
+                        .filter(found ->
+                                found.linkDevice().equals(Optional.of(id)) && found.hasValidLink())
                         .findFirst()
                         .orElseThrow(() ->
                                 new CommandFailure(
@@ -211,7 +207,7 @@ public final class DeviceEnrolment {
         requireSameAccount(standing, savedName);
         DeviceKey device = DeviceKey.loadOrCreate(keyFile);
         Session session = new Session(standing);
-        if (!standing.has(device)) {
+        if (!device.signsFor(standing)) {
             session.submit(link, new Statement.AddDevice(device.publicKey()), Kind.DEVICE);
         }
         session.remove(device, id);
@@ -219,11 +215,11 @@ public final class DeviceEnrolment {
     }
 
     private static void requireSameAccount(Standing standing, String savedName) {
-        if (!savedName.isEmpty() && !savedName.equals(standing.name())) {
+        if (!savedName.isEmpty() && !savedName.equals(standing.member().name())) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "This machine is signed in as %s, so nothing was changed. To sign in as %s too, add --data DIR."
-                            .formatted(savedName, standing.name()));
+                            .formatted(savedName, standing.member().name()));
         }
     }
 
@@ -231,27 +227,17 @@ public final class DeviceEnrolment {
      * Gets an API key with this machine's signing key.
      *
      * @param name the account; empty for the only one that has registered the key
-     * @return empty if there is no such account, or the pool is too old to look keys up
+     * @return empty if there is no such account
      */
     public Optional<SignedIn> useDeviceKey(String name) {
         DeviceKey device = DeviceKey.load(keyFile).orElse(null);
         if (device == null) {
             return Optional.empty();
         }
-        List<Standing> accounts;
-        try {
-            accounts =
-                    device.lookUp(pool).stream()
-                            .filter(found -> name.isEmpty() || found.name().equals(name))
-                            .toList();
-        } catch (CommandFailure failure) {
-            // An older pool refuses unknown routes in one of these ways.
-            if (List.of("unknown_path", "invalid_api_key")
-                    .contains(PoolHttp.ApiError.codeOf(failure))) {
-                return Optional.empty();
-            }
-            throw failure;
-        }
+        List<Standing> accounts =
+                device.lookUp(pool).stream()
+                        .filter(found -> name.isEmpty() || found.member().name().equals(name))
+                        .toList();
         if (accounts.size() > 1) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -259,7 +245,9 @@ public final class DeviceEnrolment {
                             .formatted(
                                     String.join(
                                             " and ",
-                                            accounts.stream().map(Standing::name).toList())));
+                                            accounts.stream()
+                                                    .map(found -> found.member().name())
+                                                    .toList())));
         }
         return accounts.stream().findFirst().map(standing -> new Session(standing).signIn(device));
     }
@@ -282,18 +270,15 @@ public final class DeviceEnrolment {
                     kind);
         }
 
-        /** Does nothing for an empty id. */
         void remove(DeviceKey signer, String id) {
-            if (!id.isEmpty()) {
-                submit(signer, new Statement.RemoveDevice(id), Kind.DEVICE);
-            }
+            submit(signer, new Statement.RemoveDevice(id), Kind.DEVICE);
         }
 
         SignedIn signIn(DeviceKey device) {
             String apiKey = ApiKeyFormat.generate(new SecureRandom());
             submit(device, new Statement.NewApiKey(ApiKeyFormat.hash(apiKey)), Kind.DEVICE);
             new DeviceEnrolment(pool.withKey(apiKey), keyFile, notes).nameDevice();
-            return new SignedIn(standing.name(), apiKey);
+            return new SignedIn(standing.member().name(), apiKey);
         }
     }
 }

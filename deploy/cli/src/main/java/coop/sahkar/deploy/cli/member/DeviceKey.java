@@ -4,6 +4,7 @@ import coop.sahkar.base.files.FileErrors;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.governance.reply.MemberReplies.Standing;
 import coop.sahkar.governance.vote.DeviceLabels.Kind;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
@@ -105,6 +106,11 @@ public final class DeviceKey {
         return publicKey;
     }
 
+    /** Whether this is one of a member's devices. */
+    boolean signsFor(Standing standing) {
+        return standing.member().devices().contains(publicKey.id());
+    }
+
     /** Signs a statement and sends it. The signature is its only credential. */
     void submit(PoolHttp pool, Statement statement) {
         submit(pool, statement, Kind.DEVICE);
@@ -133,17 +139,14 @@ public final class DeviceKey {
     /** Asks the pool for which accounts this key signs. */
     List<Standing> lookUp(PoolHttp pool) {
         return pool.withKey("")
-                .post(
+                .list(
                         "/v1/signing-keys/lookup",
                         Map.of(
                                 "public_key",
                                 publicKey.encoded(),
                                 "signature",
-                                sign(publicKey.possessionText())))
-                .path("data")
-                .valueStream()
-                .map(Standing::new)
-                .toList();
+                                sign(publicKey.possessionText())),
+                        Standing.class);
     }
 
     String sign(String text) {

@@ -4,21 +4,22 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
+import coop.sahkar.governance.reply.SignupReplies.NewRecoveryCode;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import tools.jackson.databind.JsonNode;
 
 /** The caller's account, if it is a guest's, as {@code GET /v1/account} reports it. */
-record GuestAccount(JsonNode json) {
+record GuestAccount(OwnAccount account) {
     private static final String PATH = "/v1/account";
 
     /** Empty for other callers, and for a refused key, which the next request reports. */
     static Optional<GuestAccount> fetch(PoolHttp pool) {
         try {
-            return Optional.of(pool.get(PATH))
-                    .filter(json -> json.path("role").asString("").equals("guest"))
+            return Optional.of(pool.get(PATH, OwnAccount.class))
+                    .filter(own -> own.role().equals(Optional.of("guest")))
                     .map(GuestAccount::new);
         } catch (CommandFailure failure) {
             if (PoolHttp.ApiError.codeOf(failure).isEmpty()) {
@@ -30,7 +31,7 @@ record GuestAccount(JsonNode json) {
 
     /** Creates a recovery code, which replaces the earlier one. */
     static String createRecoveryCode(PoolHttp pool) {
-        return pool.post(PATH + "/recovery-code", Map.of()).path("recovery_code").asString("");
+        return pool.post(PATH + "/recovery-code", Map.of(), NewRecoveryCode.class).recoveryCode();
     }
 
     static void delete(PoolHttp pool) {
@@ -38,7 +39,7 @@ record GuestAccount(JsonNode json) {
     }
 
     String name() {
-        return TerminalText.escape(json.path("account").asString(""));
+        return TerminalText.escape(account.account().orElse(""));
     }
 
     String describe() {
@@ -46,15 +47,11 @@ record GuestAccount(JsonNode json) {
         lines.add(
                 name()
                         + " is a guest, and has no vote; an operator or a vote can admit you as a member.");
-        if (json.has("application")) {
-            lines.add(new OwnProfile(json).application());
-        }
-        if (json.hasNonNull("suspension")) {
-            lines.add(
-                    "The account is suspended: "
-                            + TerminalText.escape(json.path("suspension").asString("")));
-        }
-        if (!json.path("has_recovery_code").asBoolean(true)) {
+        Optional.ofNullable(account.profile()).map(OwnProfile::application).ifPresent(lines::add);
+        account.suspension()
+                .ifPresent(reason ->
+                        lines.add("The account is suspended: " + TerminalText.escape(reason)));
+        if (!account.hasRecoveryCode()) {
             lines.add("You have no recovery code; create one with 'sahkar member recovery-code'.");
         }
         return String.join("\n", lines);

@@ -1,15 +1,12 @@
 package coop.sahkar.deploy.cli.member;
 
-import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.QrRows;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
-import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolLink;
-import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.connect.YesOption;
 import coop.sahkar.deploy.cli.help.ActionHelp;
@@ -22,29 +19,34 @@ import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.deploy.terminal.TerminalText;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
+import coop.sahkar.governance.reply.MemberReplies.Applicant;
+import coop.sahkar.governance.reply.MemberReplies.DeviceInfo;
+import coop.sahkar.governance.reply.MemberReplies.ListedMember;
+import coop.sahkar.governance.reply.MemberReplies.MemberInfo;
+import coop.sahkar.governance.reply.MemberReplies.MemberList;
+import coop.sahkar.governance.reply.MemberReplies.OwnStanding;
+import coop.sahkar.governance.reply.MemberReplies.Standing;
+import coop.sahkar.governance.reply.PoolReplies.About;
+import coop.sahkar.governance.reply.Profile;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.SigningKey;
 import coop.sahkar.governance.vote.Statement;
-import coop.sahkar.proto.SpokenStatus;
-import coop.sahkar.proto.v1.GetCheckpointRequest;
-import coop.sahkar.proto.v1.PublicRecordGrpc;
 import java.io.IOException;
 import java.math.BigDecimal;
 import java.nio.file.Path;
-import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
-import tools.jackson.databind.JsonNode;
 
 /** {@code sahkar member}. */
 @Command(
@@ -79,7 +81,8 @@ import tools.jackson.databind.JsonNode;
             "Next step: 'sahkar vote' lists the proposals."
         })
 public final class MemberCommand extends Subcommand {
-    private static final int TIMEOUT_SECONDS = 15;
+    private static final String PUBLIC_NAME = "/v1/account/public-name";
+    private static final String APPLICATION = "/v1/account/application";
     private static final List<Action> WITH_ARGUMENTS =
             List.of(
                     Action.ADD_DEVICE,
@@ -212,16 +215,19 @@ public final class MemberCommand extends Subcommand {
             case REPLACE -> sendKey(DeviceKey.loadOrCreate(keyFile()), true);
             case CANCEL_REPLACEMENT -> sign(new Statement.CancelReplacement());
             case CLAIM -> claim();
-            case PUBLIC_NAME ->
-                    print(
-                            OwnProfile.setPublicName(member.http(), String.join(" ", arguments)),
-                            OwnProfile::publicName);
+            case PUBLIC_NAME -> publicName(String.join(" ", arguments));
             case APPLY ->
                     print(
-                            OwnProfile.apply(member.http(), String.join(" ", arguments)),
+                            member.http()
+                                    .post(
+                                            APPLICATION,
+                                            Map.of("text", String.join(" ", arguments)),
+                                            Profile.class),
                             OwnProfile::application);
             case CANCEL_APPLICATION ->
-                    print(OwnProfile.withdrawApplication(member.http()), OwnProfile::application);
+                    print(
+                            member.http().delete(APPLICATION, Profile.class),
+                            OwnProfile::application);
             case DELETE_ACCOUNT ->
                     throw new CommandFailure(
                             ExitCode.FAILED,
@@ -230,13 +236,31 @@ public final class MemberCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    private void print(OwnProfile profile, Function<OwnProfile, String> text) {
-        output.print(out(), profile::json, () -> text.apply(profile));
+    /** Sets the public name, or removes it for {@code off}; an empty one changes nothing. */
+    private void publicName(String name) {
+        PoolHttp pool = member.http();
+        if (name.isBlank()) {
+            OwnAccount account = pool.get("/v1/account", OwnAccount.class);
+            output.print(
+                    out(),
+                    () -> account,
+                    () -> OwnProfile.publicName(Objects.requireNonNull(account.profile())));
+        } else {
+            print(
+                    name.strip().equalsIgnoreCase("off")
+                            ? pool.delete(PUBLIC_NAME, Profile.class)
+                            : pool.post(PUBLIC_NAME, Map.of("name", name), Profile.class),
+                    OwnProfile::publicName);
+        }
+    }
+
+    private void print(Profile profile, Function<Profile, String> text) {
+        output.print(out(), () -> profile, () -> text.apply(profile));
     }
 
     private void runAsGuest(GuestAccount guest) throws IOException {
         switch (action) {
-            case SHOW -> output.print(out(), guest::json, guest::describe);
+            case SHOW -> output.print(out(), guest::account, guest::describe);
             case RECOVERY_CODE -> printRecoveryCode(GuestAccount.createRecoveryCode(member.http()));
             case DELETE_ACCOUNT -> deleteAccount(guest.name());
             default -> throw guest.notAMember("sahkar member " + action);
@@ -305,41 +329,41 @@ public final class MemberCommand extends Subcommand {
 
     private void show() {
         PoolHttp pool = member.http();
-        Standing standing = Standing.fetch(pool);
-        String own = DeviceKey.load(keyFile()).map(key -> key.publicKey().id()).orElse("");
+        OwnStanding own = Standings.fetch(pool);
+        MemberInfo self = own.standing().member();
+        String local = DeviceKey.load(keyFile()).map(key -> key.publicKey().id()).orElse("");
         List<String> lines = new ArrayList<>();
         lines.add(
-                standing.votes()
-                        ? standing.name() + " has a vote."
+                self.votes()
+                        ? self.name() + " has a vote."
                         : "%1$s has no vote; a member can run 'sahkar vote propose --admit %1$s'."
-                                .formatted(standing.name()));
-        standing.devices()
+                                .formatted(self.name()));
+        self.devices()
                 .forEach(id ->
-                        lines.add(
-                                describe(standing, id)
-                                        + (id.equals(own) ? " (this machine)" : "")));
-        if (standing.lacksRecoveryCode()) {
+                        lines.add(describe(own, id) + (id.equals(local) ? " (this machine)" : "")));
+        if (own.standing().recoveryCode().isEmpty() && !self.devices().isEmpty()) {
             lines.add("You have no recovery code; create one with 'sahkar member recovery-code'.");
         }
-        if (!standing.devices().contains(own) && standing.replacementTime().isEmpty()) {
+        if (!self.devices().contains(local) && self.replacement().isEmpty()) {
             lines.add("This machine cannot sign ballots; run 'sahkar member register'.");
         }
-        output.print(out(), standing::json, () -> String.join("\n", lines));
+        output.print(out(), () -> own, () -> String.join("\n", lines));
         MemberNotices.fetch(pool).forEach(this::note);
     }
 
-    private static String describe(Standing standing, String id) {
-        if (id.equals(standing.link())) {
+    private static String describe(OwnStanding own, String id) {
+        Standing standing = own.standing();
+        if (standing.linkDevice().equals(Optional.of(id))) {
             return "Device link %s (%s)"
-                    .formatted(id, standing.isLinkValid() ? "not used yet" : "no longer valid");
+                    .formatted(id, standing.hasValidLink() ? "not used yet" : "no longer valid");
         }
-        JsonNode details = standing.details(id);
-        String name = details.path("name").asString("");
-        long addedAt = details.path("added_at").asLong(0);
-        return (id.equals(standing.recoveryCode()) ? "Recovery code " : "Device ")
+        DeviceInfo details = own.details(id);
+        return (standing.recoveryCode().equals(Optional.of(id)) ? "Recovery code " : "Device ")
                 + id
-                + (name.isEmpty() ? "" : ": " + name)
-                + (addedAt == 0 ? "" : ", since " + HumanFormat.timestamp(addedAt * 1_000));
+                + (details.name().isEmpty() ? "" : ": " + details.name())
+                + (details.addedAt() == 0
+                        ? ""
+                        : ", since " + HumanFormat.timestamp(details.addedAt() * 1_000));
     }
 
     private DeviceEnrolment enrolment() {
@@ -348,7 +372,9 @@ public final class MemberCommand extends Subcommand {
 
     private void link() {
         String link =
-                PoolLink.deviceLink(member.http().get("/v1/about"), enrolment().createLinkSecret());
+                PoolLink.deviceLink(
+                        member.http().get("/v1/about", About.class),
+                        enrolment().createLinkSecret());
         if (StandardStreams.isStderrTerminal()) {
             note(QrCode.render(QrRows.of(link)));
         }
@@ -364,44 +390,42 @@ public final class MemberCommand extends Subcommand {
     }
 
     private void list() {
-        JsonNode list = member.http().get("/v1/members");
-        JsonNode members = list.path("data");
+        MemberList list = member.http().get("/v1/members", MemberList.class);
         Table table = new Table("NAME", "VOTES", "OPERATOR", "DEVICES", "KEYS REPLACED AT");
-        for (JsonNode json : members) {
-            Standing standing = new Standing(json);
+        for (ListedMember listed : list.data()) {
+            MemberInfo one = listed.member();
             table.row(
-                    standing.name(),
-                    standing.votes() ? "yes" : "no",
-                    json.path("operator").asBoolean(false) ? "yes" : "no",
-                    standing.devices().size(),
-                    standing.approvalSubject()
+                    one.name(),
+                    one.votes() ? "yes" : "no",
+                    listed.operator() ? "yes" : "no",
+                    one.devices().size(),
+                    Standings.approvalSubject(one)
                             .map(subject -> "after approval of " + subject)
-                            .or(standing::replacementTime)
+                            .or(() -> Standings.replacementTime(one))
                             .orElse("-"));
         }
         output.print(
                 out(),
-                () -> members,
+                list::data,
                 () ->
-                        members.isEmpty()
+                        list.data().isEmpty()
                                 ? "No members yet; 'sahkar invite' creates a link for one."
                                 : table);
-        for (JsonNode applicant : list.path("applicants")) {
+        for (Applicant applicant : list.applicants()) {
+            String text =
+                    applicant.profile().application().map(Profile.Application::text).orElse("");
             note(
                     TerminalText.escape(
-                            "%s applies for membership: %s"
-                                    .formatted(
-                                            applicant.path("name").asString(""),
-                                            applicant.at("/application/text").asString(""))));
+                            "%s applies for membership: %s".formatted(applicant.name(), text)));
         }
     }
 
     private void register() {
-        Standing standing = Standing.fetch(member.http());
+        Standing standing = Standings.fetch(member.http()).standing();
         DeviceKey key = DeviceKey.loadOrCreate(keyFile());
-        if (standing.has(key)) {
+        if (key.signsFor(standing)) {
             nameAndShow();
-        } else if (standing.devices().isEmpty()) {
+        } else if (standing.member().devices().isEmpty()) {
             sendKey(key, false);
         } else {
             String code = key.publicKey().encoded();
@@ -414,7 +438,7 @@ public final class MemberCommand extends Subcommand {
     private void sendKey(DeviceKey key, boolean replace) {
         member.http()
                 .post(
-                        Standing.PATH,
+                        Standings.PATH,
                         Map.of("public_key", key.publicKey().encoded(), "replace", replace));
         enrolment().nameDevice();
         show();
@@ -430,22 +454,23 @@ public final class MemberCommand extends Subcommand {
 
     private void sign(Statement.Content content) {
         PoolHttp pool = member.http();
-        existingKey().submit(pool, Standing.fetch(pool).next(content));
+        existingKey().submit(pool, Standings.fetch(pool).standing().next(content));
         show();
     }
 
     private void removeDevice(String id) {
         PoolHttp pool = member.http();
-        Standing standing = Standing.fetch(pool);
+        OwnStanding own = Standings.fetch(pool);
+        Standing standing = own.standing();
         existingKey().submit(pool, standing.next(new Statement.RemoveDevice(id)));
-        if (standing.details(id).path("has_this_key").asBoolean(false)) {
+        if (own.details(id).hasThisKey()) {
             note(
                     "The device is removed, and its API key, which this command used, is revoked. On a registered device, 'sahkar member recover' signs in again.");
             return;
         }
-        if (standing.details(id).path("api_keys").asInt(0) == 0
-                && !id.equals(standing.link())
-                && !id.equals(standing.recoveryCode())) {
+        if (own.details(id).apiKeys() == 0
+                && !standing.linkDevice().equals(Optional.of(id))
+                && !standing.recoveryCode().equals(Optional.of(id))) {
             note(
                     "The pool does not know this device's API key; if it has one, revoke that with 'sahkar keys'.");
         }
@@ -460,7 +485,7 @@ public final class MemberCommand extends Subcommand {
                         : argument(Account.NAME_REGEX, "your account's name");
         SignedIn result =
                 recoveryCode.isEmpty()
-                        ? enrolment().useDeviceKey(name).orElseGet(() -> recoverWithoutLookup(name))
+                        ? enrolment().useDeviceKey(name).orElseThrow(() -> notADevice(name))
                         : enrolment().useRecoveryCode(recoveryCode, "");
         if (result.recoveryCode().isEmpty()) {
             output.print(
@@ -498,44 +523,11 @@ public final class MemberCommand extends Subcommand {
         }
     }
 
-    /** An older pool does not tell the last sequence number, so the time serves as the next. */
-    private SignedIn recoverWithoutLookup(String knownName) {
-        DeviceKey key = existingKey();
-        String name =
-                knownName.isEmpty()
-                        ? argument(Account.NAME_REGEX, "your account's name")
-                        : knownName;
-        String apiKey = ApiKeyFormat.generate(new SecureRandom());
-        key.submit(
-                member.http(),
-                new Statement(
-                        poolId(member.pool()),
-                        name,
-                        System.currentTimeMillis(),
-                        new Statement.NewApiKey(ApiKeyFormat.hash(apiKey))));
-        return new SignedIn(name, apiKey);
-    }
-
-    private static String poolId(PoolOptions pool) {
-        String id =
-                PoolCalls.callFirst(
-                        pool.addresses(),
-                        pool.transport(),
-                        channel ->
-                                PublicRecordGrpc.newBlockingStub(channel)
-                                        .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                                        .getCheckpoint(GetCheckpointRequest.getDefaultInstance())
-                                        .getCheckpoint()
-                                        .getPoolId(),
-                        (address, status) ->
-                                "The coordinator at %s did not identify its pool: %s."
-                                        .formatted(address, SpokenStatus.of(status)));
-        if (id.isEmpty()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "This pool has no signing keys until all its coordinators are upgraded; ask an operator for an API key.");
-        }
-        return id;
+    private static CommandFailure notADevice(String account) {
+        return new CommandFailure(
+                ExitCode.FAILED,
+                "This machine has no signing key of %s; use a registered device, or run 'sahkar member recover --recovery-code CODE' or 'sahkar member register'."
+                        .formatted(account.isEmpty() ? "any account" : account));
     }
 
     private void claim() {

@@ -3,6 +3,8 @@ package coop.sahkar.deploy.cli.member;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
+import coop.sahkar.governance.reply.MemberReplies.MemberInfo;
+import coop.sahkar.governance.reply.MemberReplies.ProposalList;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -23,12 +25,8 @@ public final class MemberNotices {
         List<String> notices = new ArrayList<>();
         try {
             long open =
-                    pool.get("/v1/proposals")
-                            .path("data")
-                            .valueStream()
-                            .filter(proposal ->
-                                    proposal.path("may_vote").asBoolean(false)
-                                            && !proposal.hasNonNull("own_vote"))
+                    pool.get("/v1/proposals", ProposalList.class).data().stream()
+                            .filter(proposal -> proposal.mayVote() && proposal.ownVote().isEmpty())
                             .count();
             if (open > 0) {
                 notices.add(
@@ -38,16 +36,17 @@ public final class MemberNotices {
                                                 ? "1 proposal awaits"
                                                 : open + " proposals await"));
             }
-            Standing standing = Standing.fetch(pool);
-            standing.replacementTime().ifPresent(time -> notices.add(replacement(standing, time)));
+            MemberInfo member = Standings.fetch(pool).standing().member();
+            Standings.replacementTime(member)
+                    .ifPresent(time -> notices.add(replacement(member, time)));
         } catch (CommandFailure _) {
-            // An older pool or a key without an account must not fail the user's command.
+            // An unreachable pool or a key without an account must not fail the user's command.
         }
         return notices;
     }
 
-    private static String replacement(Standing standing, String time) {
-        return standing.approvalSubject()
+    private static String replacement(MemberInfo member, String time) {
+        return Standings.approvalSubject(member)
                         .map(subject ->
                                 "Your signing keys will be replaced if the members approve, no earlier than %s, because another account issued the request's API key. Ask a member to run 'sahkar vote propose --reason TEXT --approve-key %s'."
                                         .formatted(time, subject))

@@ -4,9 +4,10 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.terminal.TerminalText;
+import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
+import coop.sahkar.governance.reply.PoolReplies.About;
 import java.util.ArrayList;
 import java.util.List;
-import tools.jackson.databind.JsonNode;
 
 /** What a user should read before sending text to a pool. */
 public final class PoolWarnings {
@@ -18,13 +19,13 @@ public final class PoolWarnings {
     /**
      * Returns the pool's notice and terms, and the warning for guests, to show before a sign-up.
      */
-    public static List<String> beforeSignup(JsonNode about, boolean guest) {
-        List<String> lines = new ArrayList<>(labelled("Notice", about.path("notice")));
-        lines.addAll(labelled("Terms of use", about.path("terms")));
+    public static List<String> beforeSignup(About about, boolean guest) {
+        List<String> lines = new ArrayList<>(labelled("Notice", about.notice()));
+        lines.addAll(labelled("Terms of use", about.terms()));
         if (guest) {
             lines.add(
                     "Warning: donors, who may be strangers, can read, store and alter your prompts and the responses. Write as you would on a public forum.");
-            int idleDays = about.path("guest_idle_days").asInt(0);
+            int idleDays = about.guestIdleDays();
             if (idleDays > 0) {
                 lines.add(
                         "A guest's account is deleted after %d days without use."
@@ -44,12 +45,12 @@ public final class PoolWarnings {
         PoolHttp http = pool.http(_ -> key);
         List<String> lines = new ArrayList<>();
         try {
-            JsonNode about = http.get("/v1/about");
-            lines.addAll(labelled("Notice", about.path("notice")));
+            About about = http.get("/v1/about", About.class);
+            lines.addAll(labelled("Notice", about.notice()));
             if (servedBy.isEmpty()
-                    ? (key.isEmpty() ? about : http.get("/v1/account"))
-                            .path("guests_serve")
-                            .asBoolean(false)
+                    ? (key.isEmpty()
+                            ? about.guestsServe()
+                            : http.get("/v1/account", OwnAccount.class).guestsServe())
                     : servedBy.contains("@anyone")) {
                 lines.add(GUESTS_SERVE);
             }
@@ -59,9 +60,7 @@ public final class PoolWarnings {
         return lines;
     }
 
-    private static List<String> labelled(String label, JsonNode text) {
-        return text.isString() && !text.asString().isEmpty()
-                ? List.of(label + ": " + TerminalText.escape(text.asString()))
-                : List.of();
+    private static List<String> labelled(String label, String text) {
+        return text.isEmpty() ? List.of() : List.of(label + ": " + TerminalText.escape(text));
     }
 }

@@ -4,6 +4,7 @@ import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.deploy.cli.connect.OperatorOptions;
 import coop.sahkar.deploy.cli.connect.PoolHttp;
+import coop.sahkar.governance.reply.MemberReplies.Standing;
 import coop.sahkar.governance.vote.Statement;
 import coop.sahkar.proto.record.Merkle;
 import coop.sahkar.proto.v1.ProposalMessage;
@@ -29,8 +30,8 @@ public final class SignedBallots {
             return false;
         }
         PoolHttp pool = member.http();
-        Standing standing = Standing.fetch(pool);
-        if (!standing.has(key.get())) {
+        Standing standing = Standings.fetch(pool).standing();
+        if (!key.get().signsFor(standing)) {
             return false;
         }
         key.get().submit(pool, standing.next(ballot(proposal, inFavour)));

@@ -1,14 +1,13 @@
 package coop.sahkar.deploy.cli.support;
 
+import coop.sahkar.governance.reply.ReplyJson;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import tools.jackson.databind.SerializationFeature;
-import tools.jackson.databind.json.JsonMapper;
+import tools.jackson.databind.ObjectWriter;
 
 /** Builds and serializes {@code --json} output. */
 public final class Json {
-    private static final JsonMapper MAPPER =
-            JsonMapper.builder().enable(SerializationFeature.INDENT_OUTPUT).build();
+    private static final ObjectWriter WRITER = ReplyJson.MAPPER.writerWithDefaultPrettyPrinter();
 
     private Json() {}
 
@@ -22,6 +21,6 @@ public final class Json {
     }
 
     public static String write(Object value) {
-        return MAPPER.writeValueAsString(value);
+        return WRITER.writeValueAsString(value);
     }
 }

@@ -10,6 +10,10 @@ import coop.sahkar.deploy.cli.member.DeviceKey;
 import coop.sahkar.deploy.cli.support.MachineName;
 import coop.sahkar.deploy.server.coordinator.HomeSettings;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.governance.reply.OperatorReplies.PolicyValues;
+import coop.sahkar.governance.reply.PoolReplies.Health;
+import coop.sahkar.governance.reply.PoolReplies.Installer;
+import coop.sahkar.governance.reply.SignupReplies.NewInvitation;
 import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.InvitationLink;
@@ -87,9 +91,11 @@ final class Founder {
         }
         InvitationLink link =
                 InvitationLink.parse(
-                        host().post("/v1/invitations", Map.of("role", "operator", "days", 1))
-                                .path("link")
-                                .asString(""));
+                        host().post(
+                                        "/v1/invitations",
+                                        Map.of("role", "operator", "days", 1),
+                                        NewInvitation.class)
+                                .link());
         JoinCommand join = new JoinCommand();
         StringWriter result = new StringWriter();
         new CommandLine(join)
@@ -125,19 +131,17 @@ final class Founder {
      */
     boolean applyHomeDefaults() {
         try {
-            JsonNode policy = host().get("/v1/policy/settings").path("settings");
+            PolicyValues policy = host().get("/v1/policy/settings", PolicyValues.class);
             Map<String, String> changes = new TreeMap<>();
-            if (policy.path(NOTICE)
-                    .asString("")
+            if (policy.value(NOTICE)
                     .equals(Integer.toString(Policy.DEFAULT.withdrawalNoticeSeconds()))) {
                 changes.put(NOTICE, "0");
             }
             String machine = MachineName.byDefault(null);
-            if (policy.path(NAME).asString("").isEmpty() && !machine.isEmpty()) {
+            if (policy.value(NAME).isEmpty() && !machine.isEmpty()) {
                 changes.put(NAME, machine);
             }
-            if (!changes.isEmpty()
-                    && !policy.path("votes.members_decide").asString("").equals("on")) {
+            if (!changes.isEmpty() && !policy.value("votes.members_decide").equals("on")) {
                 host().post("/v1/policy/settings", Map.of("settings", changes));
             }
             return true;
@@ -153,7 +157,7 @@ final class Founder {
     /** True once the pool has a worker online. */
     boolean hasWorker() {
         try {
-            return host().get("/v1/pool").path("machines").path("present").asInt(0) > 0;
+            return host().get("/health", Health.class).workersPresent() > 0;
         } catch (CommandFailure _) {
             return false;
         }
@@ -187,7 +191,7 @@ final class Founder {
             add(
                     lines,
                     "To invite a friend, send this link; 'sahkar invite' prints more:",
-                    () -> host().post("/v1/invitations", Map.of()).path("link").asString(""));
+                    () -> host().post("/v1/invitations", Map.of(), NewInvitation.class).link());
             if (!settings.getsPublicCertificate()) {
                 lines.add(
                         "Their browser first warns \"Your connection is not private\", since the pool makes its own certificate.");
@@ -199,10 +203,11 @@ final class Founder {
                 lines,
                 "To lend another Linux PC or Mac in this network, paste this there within an hour:",
                 () -> {
-                    JsonNode installer = member.get("/v1/installer");
-                    return (installer.has("lan") ? installer.path("lan") : installer)
-                            .path("sh")
-                            .asString("")
+                    Installer installer = member.get("/v1/installer", Installer.class);
+                    return installer
+                            .lan()
+                            .orElse(installer.commands())
+                            .sh()
                             .replace("{token}", member.joinToken(Role.WORKER).text());
                 });
         lines.add(
