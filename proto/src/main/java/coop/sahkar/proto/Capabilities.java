@@ -1,5 +1,6 @@
 package coop.sahkar.proto;
 
+import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.Ticket;
 import coop.sahkar.proto.v1.WorkerHello;
 import java.util.EnumSet;
@@ -87,11 +88,14 @@ public final class Capabilities {
 
     /** Returns the architectures that a worker announces, up to the limits. */
     public static Set<String> architectures(WorkerHello hello) {
-
         return hello.getArchitecturesList().stream()
                 .filter(name -> name.length() <= Limits.MAX_MODEL_NAME)
                 .limit(Limits.MAX_ARCHITECTURES)
                 .collect(Collectors.toUnmodifiableSet());
+    }
+
+    public static boolean hasImages(Chat chat) {
+        return chat.getMessagesList().stream().anyMatch(message -> message.getImagesCount() > 0);
     }
 
     /** Images have a flag, which a node of 0.4.0 also writes instead of their name. */

@@ -1,6 +1,10 @@
 package coop.sahkar.proto;
 
+import coop.sahkar.proto.v1.GenerateRequest;
+import java.util.EnumSet;
 import java.util.Locale;
+import java.util.Set;
+import java.util.function.Predicate;
 
 /**
  * A feature that only some workers have, depending on their llama.cpp or on a release after 0.4.0.
@@ -16,16 +20,34 @@ public enum Capability {
     /** Only for status reports; placement uses the worker's list of architectures. */
     V09_MODELS("the architectures of llama.cpp v0.9", FLASH_ATTENTION.remedy),
     /** Its stages compute the rows of images. */
-    IMAGE_ROWS("images", "upgrade it, and run 'sahkar llama' there"),
+    IMAGE_ROWS(
+            "images",
+            "upgrade it, and run 'sahkar llama' there",
+            request -> Capabilities.hasImages(request.getChat())),
     /** Its heads can load a projector. */
     IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy);
 
     private final String description;
     private final String remedy;
 
+    @SuppressWarnings("ImmutableEnumChecker") // a pure function
+    private final Predicate<GenerateRequest> neededBy;
+
     Capability(String description, String remedy) {
+        this(description, remedy, request -> false);
+    }
+
+    Capability(String description, String remedy, Predicate<GenerateRequest> neededBy) {
         this.description = description;
         this.remedy = remedy;
+        this.neededBy = neededBy;
+    }
+
+    /** Returns the capabilities that every worker of a request's route must have. */
+    public static Set<Capability> neededBy(GenerateRequest request) {
+        Set<Capability> needed = EnumSet.allOf(Capability.class);
+        needed.removeIf(capability -> !capability.neededBy.test(request));
+        return needed;
     }
 
     /** The feature, as a noun phrase for messages. */

@@ -1,52 +1,60 @@
 package coop.sahkar.proto;
 
-import java.math.BigDecimal;
+import static coop.sahkar.proto.SamplingRanges.format;
+
+import coop.sahkar.proto.SamplerType.Parameter;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
-/** The request parameters for which a model can have a default, with their ranges. */
+/**
+ * The request parameters for which a model can have a default, with their names in GGUF files. The
+ * replicated state validates defaults, so a changed name or range needs a feature level.
+ */
 @Internal
 public enum DefaultParameter {
-    TEMPERATURE(0, 5, "temp"),
-    /** The maximum is larger than any vocabulary. */
-    TOP_K(0, 1 << 24),
-    TOP_P(0, 1),
-    MIN_P(0, 1),
-    TYPICAL_P(0, 1, "typ_p", "typical"),
-    REPETITION_PENALTY(0.01f, 10, "repeat_penalty", "penalty_repeat"),
-    FREQUENCY_PENALTY(-2, 2),
-    PRESENCE_PENALTY(-2, 2),
-    PENALTY_WINDOW(-1, Limits.MAX_POSITIONS, "repeat_last_n", "penalty_last_n"),
-    XTC_PROBABILITY(0, 1),
-    XTC_THRESHOLD(0, 1),
+    TEMPERATURE(Parameter.TEMPERATURE, "temp"),
+    TOP_K(Parameter.TOP_K),
+    TOP_P(Parameter.TOP_P),
+    MIN_P(Parameter.MIN_P),
+    TYPICAL_P(Parameter.TYPICAL_P, "typ_p", "typical"),
+    REPETITION_PENALTY(Parameter.REPETITION_PENALTY, "repeat_penalty", "penalty_repeat"),
+    FREQUENCY_PENALTY(Parameter.FREQUENCY_PENALTY),
+    PRESENCE_PENALTY(Parameter.PRESENCE_PENALTY),
+    PENALTY_WINDOW(Parameter.PENALTY_WINDOW, "repeat_last_n", "penalty_last_n"),
+    XTC_PROBABILITY(Parameter.XTC_PROBABILITY),
+    XTC_THRESHOLD(Parameter.XTC_THRESHOLD),
     /** Not a number: the samplers' names in their order, separated by semicolons. */
-    SAMPLERS(0, 0, "sequence"),
-    REASONING_BUDGET(0, Limits.MAX_POSITIONS, "reasoning_budget_tokens"),
+    SAMPLERS(null, "sequence"),
+    REASONING_BUDGET(null, "reasoning_budget_tokens"),
     /** Not a number: {@code true} or {@code false}; see {@link ReasoningSwitch}. */
-    ENABLE_THINKING(0, 0, "reasoning", "thinking", "think");
+    ENABLE_THINKING(null, "reasoning", "thinking", "think");
 
-    private final float min;
-    private final float max;
+    private final @Nullable Parameter sampling;
 
     @SuppressWarnings("ImmutableEnumChecker") // List.of is immutable
     private final List<String> spellings;
 
-    DefaultParameter(float min, float max, String... spellings) {
-        this.min = min;
-        this.max = max;
+    DefaultParameter(@Nullable Parameter sampling, String... spellings) {
+        this.sampling = sampling;
         this.spellings = List.of(spellings);
     }
 
-    public float min() {
-        return min;
+    /** Its row in the table of samplers, if it has one. */
+    public Optional<Parameter> sampling() {
+        return Optional.ofNullable(sampling);
     }
 
-    public float max() {
-        return max;
+    private float min() {
+        return sampling == null ? 0 : sampling.min();
+    }
+
+    private float max() {
+        return sampling == null ? Limits.MAX_POSITIONS : sampling.max();
     }
 
     /** Its name in the HTTP API, on the wire and in the replicated state. */
@@ -56,12 +64,9 @@ public enum DefaultParameter {
 
     /** Its name in the APIs of llama-server and Ollama. */
     public String llamaName() {
-        return switch (this) {
-            case REPETITION_PENALTY -> "repeat_penalty";
-            case PENALTY_WINDOW -> "repeat_last_n";
-            case REASONING_BUDGET -> "reasoning_budget_tokens";
-            default -> wireName();
-        };
+        return this == REASONING_BUDGET
+                ? "reasoning_budget_tokens"
+                : sampling().map(Parameter::llamaName).orElse(wireName());
     }
 
     /** Finds a parameter by its own name, llama-server's or that of its GGUF key. */
@@ -87,8 +92,8 @@ public enum DefaultParameter {
         float parsed = Float.parseFloat(number);
         float value = this == TOP_K && parsed == -1 ? 0 : parsed; // both turn it off
         boolean valid =
-                value >= min
-                        && value <= max
+                value >= min()
+                        && value <= max()
                         && (!isInteger() || value == Math.rint(value))
                         && (this != PENALTY_WINDOW || value != 0);
         return valid ? Optional.of(format(value)) : Optional.empty();
@@ -114,18 +119,14 @@ public enum DefaultParameter {
                             .map(SamplerType::wireName)
                             .collect(Collectors.joining(",", "some of ", ", each at most once"));
             case ENABLE_THINKING -> "true or false";
-            case PENALTY_WINDOW -> "a whole number from 1 to " + format(max) + ", or -1 for all";
+            case PENALTY_WINDOW -> "a whole number from 1 to " + format(max()) + ", or -1 for all";
             default ->
                     "a %snumber from %s to %s"
-                            .formatted(isInteger() ? "whole " : "", format(min), format(max));
+                            .formatted(isInteger() ? "whole " : "", format(min()), format(max()));
         };
     }
 
     public boolean isInteger() {
-        return this == TOP_K || this == PENALTY_WINDOW || this == REASONING_BUDGET;
-    }
-
-    private static String format(float value) {
-        return new BigDecimal(Float.toString(value)).stripTrailingZeros().toPlainString();
+        return sampling == null ? this == REASONING_BUDGET : sampling.isInteger();
     }
 }

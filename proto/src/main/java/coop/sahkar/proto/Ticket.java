@@ -1,7 +1,6 @@
 package coop.sahkar.proto;
 
 import com.google.protobuf.ByteString;
-import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 
@@ -102,13 +101,6 @@ public record Ticket(
 
     public Ticket withKv(KvTerms terms) {
         return with(epoch, stages, required, tailKey, servedBy, terms);
-    }
-
-    public Ticket withImages(boolean newImages) {
-        Set<Capability> changed = EnumSet.of(Capability.IMAGE_ROWS);
-        changed.addAll(required);
-        changed.removeIf(capability -> capability == Capability.IMAGE_ROWS && !newImages);
-        return with(epoch, stages, changed, tailKey, servedBy, kv);
     }
 
     public boolean images() {

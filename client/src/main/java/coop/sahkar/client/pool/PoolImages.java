@@ -3,6 +3,7 @@ package coop.sahkar.client.pool;
 import com.google.protobuf.ByteString;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.provider.Failure;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatImage;
@@ -51,8 +52,7 @@ final class PoolImages {
     }
 
     static boolean areIn(GenerateRequest request) {
-        return request.getChat().getMessagesList().stream()
-                .anyMatch(message -> message.getImagesCount() > 0);
+        return Capabilities.hasImages(request.getChat());
     }
 
     /** True if a coordinator rejected a call because it is too old to read images. */

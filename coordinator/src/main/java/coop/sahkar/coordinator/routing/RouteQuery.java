@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.routing;
 import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.SessionId;
-import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
@@ -116,11 +115,8 @@ public record RouteQuery(
         return needs.contains(Capability.IMAGE_ROWS);
     }
 
-    public RouteQuery withImages(boolean images) {
-        Set<Capability> changed = EnumSet.of(Capability.IMAGE_ROWS);
-        changed.addAll(needs);
-        changed.removeIf(capability -> capability == Capability.IMAGE_ROWS && !images);
-        return with(prefer, session, epoch, changed, kv);
+    public RouteQuery withNeeds(Set<Capability> capabilities) {
+        return with(prefer, session, epoch, capabilities, kv);
     }
 
     private RouteQuery with(

@@ -45,7 +45,6 @@ class PoolRouteRepairerTest {
     private final LeaseTable leases = new LeaseTable(0);
     private final long tailAttachment;
     private Set<Capability> required = Set.of();
-    private boolean images;
     private KvTerms kv = KvTerms.FIXED;
     private Placement placement = new Placement(1, 0, new TreeMap<>());
 
@@ -107,22 +106,21 @@ class PoolRouteRepairerTest {
                         () -> NOW);
         Ticket current =
                 new Ticket(
-                                new SessionId(1, 2),
-                                1,
-                                model.id(),
-                                6,
-                                List.of(
-                                        new RouteStage("a", "a.test:4000", new Span(0, 3)),
-                                        new RouteStage("b", "b.test:4000", new Span(3, 6))),
-                                "",
-                                100,
-                                NOW + 60_000,
-                                1,
-                                required,
-                                ByteString.EMPTY,
-                                List.of(),
-                                kv)
-                        .withImages(images);
+                        new SessionId(1, 2),
+                        1,
+                        model.id(),
+                        6,
+                        List.of(
+                                new RouteStage("a", "a.test:4000", new Span(0, 3)),
+                                new RouteStage("b", "b.test:4000", new Span(3, 6))),
+                        "",
+                        100,
+                        NOW + 60_000,
+                        1,
+                        required,
+                        ByteString.EMPTY,
+                        List.of(),
+                        kv);
         return repairs.repair(new RepairQuery(current, lost, 17, head));
     }
 
@@ -222,7 +220,7 @@ class PoolRouteRepairerTest {
         assertThat(repair(lost, RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOf(RouteResult.Found.class);
 
-        images = true;
+        required = Set.of(Capability.IMAGE_ROWS);
         assertThat(repair(lost, RepairQuery.HeadPolicy.MAY_REPLACE))
                 .isInstanceOfSatisfying(
                         RouteResult.NoRoute.class,
@@ -268,7 +266,7 @@ class PoolRouteRepairerTest {
         placement = new Placement(1, 0, new TreeMap<>(Map.of("b", List.of(lost))));
         leases.onStreamClosed("b", tailAttachment, NOW);
         addImageWorker("no-mtmd", new Span(0, 3), new ShardStatus.Projector(false, "see /home/x"));
-        images = true;
+        required = Set.of(Capability.IMAGE_ROWS);
 
         var none = (RouteResult.NoRoute) repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_REPLACE);
 

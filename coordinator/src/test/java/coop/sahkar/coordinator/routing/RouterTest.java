@@ -3,12 +3,14 @@ package coop.sahkar.coordinator.routing;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.cost.StageTime;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
@@ -243,7 +245,10 @@ class RouterTest {
         StageOffer idle = new StageOffer("idle", "b:1", span, 20_000, 64, 64, 0, 0);
 
         for (boolean images : List.of(false, true)) {
-            long bonus = RouteQuery.newSession("m", 1).withImages(images).affinityBonusMicros();
+            long bonus =
+                    RouteQuery.newSession("m", 1)
+                            .withNeeds(images ? Set.of(Capability.IMAGE_ROWS) : Set.of())
+                            .affinityBonusMicros();
             RouteCriteria terms =
                     RouteCriteria.of(1, List.of(new PreferredStage("cached", span, 0)), bonus, 1);
             assertThat(

@@ -14,6 +14,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -302,14 +303,25 @@ class DocumentationTest {
         assertGenerated(ACCESS_PAGE, AccessPage.tables());
     }
 
-    /**
-     * Checks the part of a page after its introduction. To regenerate it: {@code ./mvnw -pl deploy
-     * -am test -Dtest=DocumentationTest -Dsahkar.docs.update=true}.
-     */
+    @Test
+    void theApiPageListsEverySamplerParameter() throws IOException {
+        assertGenerated("docs/api.md", SamplerTable::regenerate);
+    }
+
+    /** Checks the part of a page after its introduction. */
     private static void assertGenerated(String page, String content) throws IOException {
+        assertGenerated(
+                page, text -> text.substring(0, text.indexOf(GENERATED)) + GENERATED + content);
+    }
+
+    /**
+     * Checks that generating a page changes nothing. To regenerate it: {@code ./mvnw -pl deploy -am
+     * test -Dtest=DocumentationTest -Dsahkar.docs.update=true}.
+     */
+    private static void assertGenerated(String page, UnaryOperator<String> generate)
+            throws IOException {
         Path file = Page.ROOT.resolve(page);
-        String text = Files.readString(file);
-        String expected = text.substring(0, text.indexOf(GENERATED)) + GENERATED + content;
+        String expected = generate.apply(Files.readString(file));
         if (Boolean.getBoolean("sahkar.docs.update")) {
             Files.writeString(file, expected);
         }

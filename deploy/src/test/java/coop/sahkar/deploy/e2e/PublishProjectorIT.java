@@ -14,6 +14,7 @@ import coop.sahkar.model.store.piece.FetchProgress;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.model.store.publish.PublishOptions;
 import coop.sahkar.model.store.publish.ServedCopy;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
@@ -27,6 +28,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -126,7 +128,11 @@ class PublishProjectorIT {
     private static Problem imageProblem(InProcessPool pool) {
         Coordinator coordinator = pool.coordinators().getFirst();
         RouteResult result =
-                coordinator.routes().select(RouteQuery.newSession("idefics3", 16).withImages(true));
+                coordinator
+                        .routes()
+                        .select(
+                                RouteQuery.newSession("idefics3", 16)
+                                        .withNeeds(Set.of(Capability.IMAGE_ROWS)));
         return ((RouteResult.NoRoute) result).problem();
     }
 

@@ -365,6 +365,7 @@ public final class WorkerNode implements AutoCloseable {
             case ENCODERS -> LlamaEncoder.isSupportedBy(library);
             case V09_MODELS -> library.isAtLeast(LlamaRelease.V0_9);
             case IMAGE_ENCODER -> LlamaProjector.unavailableReason(library).isEmpty();
+            default -> true; // it comes with the release, whatever the llama.cpp
         };
     }
 

@@ -3,6 +3,7 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
@@ -56,7 +57,12 @@ public final class StageWarmup {
     private static final int DECODE_STEPS = 24;
     private static final int EPOCH = 1;
     private static final Sampling SAMPLING =
-            Sampling.builder().temperature(0.8f).topK(40).topP(0.95f).seed(1).build();
+            Sampling.builder()
+                    .temperature(0.8f)
+                    .set(Parameter.TOP_K, 40)
+                    .set(Parameter.TOP_P, 0.95f)
+                    .seed(1)
+                    .build();
 
     private final StageShape shape;
     private final @Nullable Vocabulary vocabulary;

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.headservice;
 
-import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
+import coop.sahkar.proto.SamplingRanges;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
@@ -170,7 +170,7 @@ public record PreparedRequest(
 
     private static void checkRanges(GenerateRequest request) throws RejectedRequestException {
         Optional<Problem> outOfRange =
-                ExtendedSampling.check(request.getSampling())
+                SamplingRanges.checkTextBias(request.getSampling().getTextBiasList())
                         .or(() -> ReasoningBudgets.check(request.getReasoningBudget()));
         if (outOfRange.isPresent()) {
             throw new RejectedRequestException(outOfRange.get());

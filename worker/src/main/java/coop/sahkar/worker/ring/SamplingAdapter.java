@@ -1,12 +1,12 @@
 package coop.sahkar.worker.ring;
 
-import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
+import coop.sahkar.proto.SamplerType.Parameter;
+import coop.sahkar.proto.SamplingRanges;
 import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.v1.DeferredGrammarMessage;
-import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.ReasoningLimitMessage;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.stage.Sampling;
@@ -18,23 +18,18 @@ import org.jspecify.annotations.Nullable;
 
 /** Converts sampling parameters to and from protobuf, and validates their ranges. */
 public final class SamplingAdapter {
-    private static final int WHOLE_SESSION = -1;
 
     private SamplingAdapter() {}
 
     /** Converts from protobuf and fills in defaults for unset fields. Does not validate. */
     public static Sampling fromWire(SamplingMessage wire) {
-        return Sampling.builder()
-                .temperature(wire.getTemperature())
-                .topK(wire.getTopK())
-                .topP(oneIfUnset(wire.getTopP()))
-                .minP(wire.getMinP())
-                .typicalP(oneIfUnset(wire.getTypicalP()))
-                .repetitionPenalty(oneIfUnset(wire.getRepetitionPenalty()))
-                .frequencyPenalty(wire.getFrequencyPenalty())
-                .presencePenalty(wire.getPresencePenalty())
-                .penaltyWindow(
-                        wire.getPenaltyWindow() == 0 ? WHOLE_SESSION : wire.getPenaltyWindow())
+        Sampling.Builder sampling = Sampling.builder();
+        for (Parameter parameter : Parameter.values()) {
+            float value = parameter.get(wire);
+            sampling.set(parameter, value == 0 ? parameter.unsetValue() : value);
+        }
+        return sampling.order(List.copyOf(wire.getExtended().getSamplersList()))
+                .dryBreakers(List.copyOf(wire.getExtended().getDrySequenceBreakersList()))
                 .logitBias(new TreeMap<>(wire.getLogitBiasMap()))
                 .seed(wire.getSeed())
                 .logprobs(wire.getChances())
@@ -45,7 +40,6 @@ public final class SamplingAdapter {
                         new Sampling.Forced(
                                 wire.getForcedFrom(), List.copyOf(wire.getForcedList())))
                 .stop(new Sampling.Stop(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()))
-                .extended(fromWire(wire.getExtended()))
                 .reasoningLimit(
                         wire.hasReasoningLimit() ? fromWire(wire.getReasoningLimit()) : null)
                 .build();
@@ -69,26 +63,8 @@ public final class SamplingAdapter {
                 List.copyOf(wire.getMarkersList()));
     }
 
-    private static Sampling.Extended fromWire(ExtendedSamplingMessage wire) {
-        return new Sampling.Extended(
-                wire.getTopNSigma(),
-                wire.getTopA(),
-                new Sampling.Dry(
-                        wire.getDryMultiplier(),
-                        wire.getDryBase(),
-                        wire.getDryAllowedLength(),
-                        wire.getDryPenaltyLastN(),
-                        List.copyOf(wire.getDrySequenceBreakersList())),
-                wire.getXtcProbability(),
-                wire.getXtcThreshold(),
-                wire.getDynatempRange(),
-                wire.getDynatempExponent(),
-                wire.getMinKeep(),
-                List.copyOf(wire.getSamplersList()));
-    }
-
     public static SamplingMessage toWire(Sampling sampling) {
-        SamplingMessage.Builder wire = SamplingMessage.newBuilder();
+        SamplingMessage.Builder wire = samplers(sampling);
         Sampling.ReasoningLimit limit = sampling.reasoningLimit();
         if (limit != null) {
             wire.getReasoningLimitBuilder()
@@ -107,16 +83,7 @@ public final class SamplingAdapter {
                         .addAllMarkers(deferred.markers());
             }
         }
-        return wire.setTemperature(sampling.temperature())
-                .setTopK(sampling.topK())
-                .setTopP(sampling.topP())
-                .setMinP(sampling.minP())
-                .setTypicalP(sampling.typicalP())
-                .setRepetitionPenalty(sampling.repetitionPenalty())
-                .setFrequencyPenalty(sampling.frequencyPenalty())
-                .setPresencePenalty(sampling.presencePenalty())
-                .setPenaltyWindow(sampling.penaltyWindow())
-                .putAllLogitBias(sampling.logitBias())
+        return wire.putAllLogitBias(sampling.logitBias())
                 .setSeed(sampling.seed())
                 .setChances(sampling.logprobs())
                 .setGrammar(sampling.grammar())
@@ -126,26 +93,18 @@ public final class SamplingAdapter {
                 .setForcedFrom(sampling.forced().from())
                 .addAllStopTokens(sampling.stop().tokens())
                 .setMinTokens(sampling.stop().minTokens())
-                .setExtended(toWire(sampling.extended()))
                 .build();
     }
 
-    private static ExtendedSamplingMessage toWire(Sampling.Extended extended) {
-        return ExtendedSamplingMessage.newBuilder()
-                .setTopNSigma(extended.topNSigma())
-                .setTopA(extended.topA())
-                .setDryMultiplier(extended.dry().multiplier())
-                .setDryBase(extended.dry().base())
-                .setDryAllowedLength(extended.dry().allowedLength())
-                .setDryPenaltyLastN(extended.dry().window())
-                .addAllDrySequenceBreakers(extended.dry().breakers())
-                .setXtcProbability(extended.xtcProbability())
-                .setXtcThreshold(extended.xtcThreshold())
-                .setDynatempRange(extended.dynatempRange())
-                .setDynatempExponent(extended.dynatempExponent())
-                .setMinKeep(extended.minKeep())
-                .addAllSamplers(extended.order())
-                .build();
+    private static SamplingMessage.Builder samplers(Sampling sampling) {
+        SamplingMessage.Builder wire = SamplingMessage.newBuilder();
+        for (Parameter parameter : Parameter.values()) {
+            parameter.set(wire, sampling.get(parameter));
+        }
+        wire.getExtendedBuilder()
+                .addAllSamplers(sampling.order())
+                .addAllDrySequenceBreakers(sampling.dryBreakers());
+        return wire;
     }
 
     /**
@@ -155,27 +114,14 @@ public final class SamplingAdapter {
      * @return the first out-of-range parameter, under its name in the API request
      */
     public static Optional<Problem> check(Sampling sampling, int vocabularySize) {
-        return checkRange("temperature", sampling.temperature(), 0, 5)
-                .or(() -> checkRange("top_p", sampling.topP(), Float.MIN_VALUE, 1))
-                .or(() -> checkRange("min_p", sampling.minP(), 0, 1))
-                .or(() -> checkRange("typical_p", sampling.typicalP(), Float.MIN_VALUE, 1))
-                .or(() ->
-                        checkRange(
-                                "repetition_penalty",
-                                sampling.repetitionPenalty(),
-                                Float.MIN_VALUE,
-                                10))
-                .or(() -> checkRange("frequency_penalty", sampling.frequencyPenalty(), -2, 2))
-                .or(() -> checkRange("presence_penalty", sampling.presencePenalty(), -2, 2))
+        return SamplingRanges.check(samplers(sampling).build())
                 .or(() -> checkTopK(sampling.topK(), vocabularySize))
-                .or(() -> checkPenaltyWindow(sampling.penaltyWindow()))
                 .or(() -> checkLogitBias(sampling.logitBias(), vocabularySize))
                 .or(() -> checkLogprobs(sampling.logprobs()))
                 .or(() -> checkGrammar(sampling))
                 .or(() -> checkForced(sampling.forced(), vocabularySize))
                 .or(() -> checkStop(sampling.stop(), vocabularySize))
-                .or(() -> checkReasoningLimit(sampling.reasoningLimit(), vocabularySize))
-                .or(() -> ExtendedSampling.check(toWire(sampling.extended())));
+                .or(() -> checkReasoningLimit(sampling.reasoningLimit(), vocabularySize));
     }
 
     private static Optional<Problem> checkReasoningLimit(
@@ -256,42 +202,14 @@ public final class SamplingAdapter {
                         Problem.inField("prompt", "prompt names a token that the model lacks."));
     }
 
-    private static Optional<Problem> checkRange(String field, float value, float min, float max) {
-        if (value >= min && value <= max) {
-            return Optional.empty(); // false for NaN
-        }
-        String lowerBound = min == Float.MIN_VALUE ? "above 0" : "at least " + (int) min;
-        return Optional.of(
-                Problem.inField(
-                        field,
-                        "%s must be %s and at most %d, not %s."
-                                .formatted(field, lowerBound, (int) max, value)));
-    }
-
     private static Optional<Problem> checkTopK(int topK, int vocabularySize) {
-        if (topK >= 0 && (vocabularySize == 0 || topK <= vocabularySize)) {
-            return Optional.empty();
-        }
-        return Optional.of(
-                Problem.inField(
-                        "top_k",
-                        "top_k must be 0 (off) to %s, not %s."
-                                .formatted(
-                                        vocabularySize == 0
-                                                ? "the vocabulary's size"
-                                                : vocabularySize,
-                                        Integer.toUnsignedString(topK))));
-    }
-
-    private static Optional<Problem> checkPenaltyWindow(int window) {
-        if (window >= WHOLE_SESSION && window <= Limits.MAX_POSITIONS) {
-            return Optional.empty();
-        }
-        return Optional.of(
-                Problem.inField(
-                        "penalty_window",
-                        "penalty_window must be -1 (the whole session) to %d, not %d."
-                                .formatted(Limits.MAX_POSITIONS, window)));
+        return vocabularySize == 0 || topK <= vocabularySize
+                ? Optional.empty()
+                : Optional.of(
+                        Problem.inField(
+                                "top_k",
+                                "top_k must be 0 (off) to %d, not %d."
+                                        .formatted(vocabularySize, topK)));
     }
 
     private static Optional<Problem> checkLogitBias(Map<Integer, Float> bias, int vocabularySize) {
@@ -319,9 +237,5 @@ public final class SamplingAdapter {
             }
         }
         return Optional.empty();
-    }
-
-    private static float oneIfUnset(float value) {
-        return value == 0 ? 1 : value;
     }
 }

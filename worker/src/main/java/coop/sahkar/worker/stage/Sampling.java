@@ -1,7 +1,11 @@
 package coop.sahkar.worker.stage;
 
+import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.SamplerType.Parameter;
 import java.util.Collections;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalInt;
 import java.util.SortedMap;
 import org.jspecify.annotations.Nullable;
@@ -9,15 +13,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Sampling parameters. Ranges are validated where requests enter the pool.
  *
- * @param temperature 0 is greedy: the most likely token after penalties and bias
- * @param topK keep the k most likely tokens; 0 is off
- * @param topP keep the smallest set with this cumulative probability; 1 is off
- * @param minP drop tokens below this fraction of the top token's probability; 0 is off
- * @param typicalP locally typical sampling; 1 is off
- * @param repetitionPenalty divides the logits of recent tokens; 1 is off
- * @param frequencyPenalty subtracted per occurrence among the recent tokens; 0 is off
- * @param presencePenalty subtracted once for each recent token; 0 is off
- * @param penaltyWindow the number of tokens that count as recent; -1 is the whole session
+ * @param samplers the parameters that are set; {@code SamplingMessage} defines each
+ * @param order the samplers to apply, by name; empty for all of them in the default order
+ * @param dryBreakers the strings that end a repetition for the DRY sampler
  * @param logitBias added to the logits of these tokens; -100 or less bans a token
  * @param seed determines the random choice, together with the position
  * @param logprobs 0 for no logprobs; n for the logprobs of the sampled token and the top n - 1
@@ -27,19 +25,12 @@ import org.jspecify.annotations.Nullable;
  * @param embedding whether to return the hidden state that the first token was sampled from
  * @param forced tokens that are emitted first, regardless of their probability
  * @param stop the stop tokens and the minimum length
- * @param extended the samplers that older workers do not support
  * @param reasoningLimit null if reasoning is unlimited and no grammar waits for its end
  */
 public record Sampling(
-        float temperature,
-        int topK,
-        float topP,
-        float minP,
-        float typicalP,
-        float repetitionPenalty,
-        float frequencyPenalty,
-        float presencePenalty,
-        int penaltyWindow,
+        Map<Parameter, Float> samplers,
+        List<String> order,
+        List<String> dryBreakers,
         SortedMap<Integer, Float> logitBias,
         long seed,
         int logprobs,
@@ -48,26 +39,7 @@ public record Sampling(
         boolean embedding,
         Forced forced,
         Stop stop,
-        Extended extended,
         @Nullable ReasoningLimit reasoningLimit) {
-    /**
-     * Further samplers; {@code ExtendedSamplingMessage} defines each parameter.
-     *
-     * @param order the samplers to apply, by name; empty for all of them in the default order
-     */
-    public record Extended(
-            float topNSigma,
-            float topA,
-            Dry dry,
-            float xtcProbability,
-            float xtcThreshold,
-            float dynatempRange,
-            float dynatempExponent,
-            int minKeep,
-            List<String> order) {
-        static final Extended OFF = new Extended(0, 0, Dry.OFF, 0, 0, 0, 0, 0, List.of());
-    }
-
     /**
      * Parameters of the DRY penalty.
      *
@@ -75,9 +47,7 @@ public record Sampling(
      * @param window how many recent tokens are searched; 0 is the whole session
      */
     public record Dry(
-            float multiplier, float base, int allowedLength, int window, List<String> breakers) {
-        static final Dry OFF = new Dry(0, 0, 0, 0, List.of());
-    }
+            float multiplier, float base, int allowedLength, int window, List<String> breakers) {}
 
     /**
      * Tokens that are emitted regardless of their probability.
@@ -120,6 +90,45 @@ public record Sampling(
     public record DeferredGrammar(
             List<String> contentHeaders, String messageStart, List<String> markers) {}
 
+    public float get(Parameter parameter) {
+        return samplers.getOrDefault(parameter, parameter.unsetValue());
+    }
+
+    public boolean isOn(SamplerType type) {
+        return type.isOn(this::get);
+    }
+
+    /** 0 is greedy: the most likely token after penalties and bias. */
+    public float temperature() {
+        return get(Parameter.TEMPERATURE);
+    }
+
+    public int topK() {
+        return (int) get(Parameter.TOP_K);
+    }
+
+    public float topP() {
+        return get(Parameter.TOP_P);
+    }
+
+    public float minP() {
+        return get(Parameter.MIN_P);
+    }
+
+    /** The number of tokens that count as recent; -1 is the whole session. */
+    public int penaltyWindow() {
+        return (int) get(Parameter.PENALTY_WINDOW);
+    }
+
+    public Dry dry() {
+        return new Dry(
+                get(Parameter.DRY_MULTIPLIER),
+                get(Parameter.DRY_BASE),
+                (int) get(Parameter.DRY_ALLOWED_LENGTH),
+                Math.max(0, (int) get(Parameter.DRY_PENALTY_LAST_N)),
+                dryBreakers);
+    }
+
     /** Returns true if the token at this position must not end the generation. */
     public boolean isBelowMinTokens(int position) {
         return position < (long) grammarFrom + stop.minTokens;
@@ -138,16 +147,10 @@ public record Sampling(
     }
 
     public Builder toBuilder() {
-        return builder()
-                .temperature(temperature)
-                .topK(topK)
-                .topP(topP)
-                .minP(minP)
-                .typicalP(typicalP)
-                .repetitionPenalty(repetitionPenalty)
-                .frequencyPenalty(frequencyPenalty)
-                .presencePenalty(presencePenalty)
-                .penaltyWindow(penaltyWindow)
+        Builder builder = builder();
+        samplers.forEach(builder::set);
+        return builder.order(order)
+                .dryBreakers(dryBreakers)
                 .logitBias(logitBias)
                 .seed(seed)
                 .logprobs(logprobs)
@@ -156,21 +159,14 @@ public record Sampling(
                 .embedding(embedding)
                 .forced(forced)
                 .stop(stop)
-                .extended(extended)
                 .reasoningLimit(reasoningLimit);
     }
 
     /** Starts from greedy sampling, with every filter and penalty off. */
     public static final class Builder {
-        private float temperature;
-        private int topK;
-        private float topP = 1;
-        private float minP;
-        private float typicalP = 1;
-        private float repetitionPenalty = 1;
-        private float frequencyPenalty;
-        private float presencePenalty;
-        private int penaltyWindow = -1;
+        private final Map<Parameter, Float> samplers = new EnumMap<>(Parameter.class);
+        private List<String> order = List.of();
+        private List<String> dryBreakers = List.of();
         private SortedMap<Integer, Float> logitBias = Collections.emptySortedMap();
         private long seed;
         private int logprobs;
@@ -179,53 +175,30 @@ public record Sampling(
         private boolean embedding;
         private Forced forced = Forced.NONE;
         private Stop stop = Stop.MODEL_DEFAULT;
-        private Extended extended = Extended.OFF;
         private @Nullable ReasoningLimit reasoningLimit;
 
         private Builder() {}
 
+        public Builder set(Parameter parameter, float value) {
+            if (value == parameter.unsetValue()) {
+                samplers.remove(parameter);
+            } else {
+                samplers.put(parameter, value);
+            }
+            return this;
+        }
+
         public Builder temperature(float value) {
-            temperature = value;
+            return set(Parameter.TEMPERATURE, value);
+        }
+
+        public Builder order(List<String> value) {
+            order = value;
             return this;
         }
 
-        public Builder topK(int value) {
-            topK = value;
-            return this;
-        }
-
-        public Builder topP(float value) {
-            topP = value;
-            return this;
-        }
-
-        public Builder minP(float value) {
-            minP = value;
-            return this;
-        }
-
-        public Builder typicalP(float value) {
-            typicalP = value;
-            return this;
-        }
-
-        public Builder repetitionPenalty(float value) {
-            repetitionPenalty = value;
-            return this;
-        }
-
-        public Builder frequencyPenalty(float value) {
-            frequencyPenalty = value;
-            return this;
-        }
-
-        public Builder presencePenalty(float value) {
-            presencePenalty = value;
-            return this;
-        }
-
-        public Builder penaltyWindow(int value) {
-            penaltyWindow = value;
+        public Builder dryBreakers(List<String> value) {
+            dryBreakers = value;
             return this;
         }
 
@@ -269,11 +242,6 @@ public record Sampling(
             return this;
         }
 
-        public Builder extended(Extended value) {
-            extended = value;
-            return this;
-        }
-
         public Builder reasoningLimit(@Nullable ReasoningLimit value) {
             reasoningLimit = value;
             return this;
@@ -281,15 +249,9 @@ public record Sampling(
 
         public Sampling build() {
             return new Sampling(
-                    temperature,
-                    topK,
-                    topP,
-                    minP,
-                    typicalP,
-                    repetitionPenalty,
-                    frequencyPenalty,
-                    presencePenalty,
-                    penaltyWindow,
+                    Collections.unmodifiableMap(new EnumMap<>(samplers)),
+                    order,
+                    dryBreakers,
                     logitBias,
                     seed,
                     logprobs,
@@ -298,7 +260,6 @@ public record Sampling(
                     embedding,
                     forced,
                     stop,
-                    extended,
                     reasoningLimit);
         }
     }

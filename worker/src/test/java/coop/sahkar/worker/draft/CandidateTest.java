@@ -2,6 +2,7 @@ package coop.sahkar.worker.draft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.MemorySegment;
@@ -36,7 +37,7 @@ class CandidateTest {
 
     @Test
     void filtersRemoveCandidates() {
-        Sampling sampling = Sampling.builder().temperature(1).topK(2).build();
+        Sampling sampling = Sampling.builder().temperature(1).set(Parameter.TOP_K, 2).build();
         assertThat(Candidate.of(LOGITS, 4, sampling, 0))
                 .extracting(Candidate::token)
                 .containsExactlyInAnyOrder(0, 3);
@@ -48,7 +49,7 @@ class CandidateTest {
                         Candidate.of(
                                 MemorySegment.ofArray(new float[] {Float.NaN, Float.NaN}),
                                 2,
-                                Sampling.builder().temperature(1).topK(2).build(),
+                                Sampling.builder().temperature(1).set(Parameter.TOP_K, 2).build(),
                                 0))
                 .isEmpty();
     }

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.base.net.Traffic;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.RouteStage;
@@ -59,6 +60,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -339,7 +341,21 @@ final class HeadServiceTest {
                         .setContent("éb")
                         .addAllImages(List.of(images));
         return runRequest(
-                ticket -> ticket.withImages(routeTakesImages),
+                ticket ->
+                        new Ticket(
+                                ticket.session(),
+                                ticket.epoch(),
+                                ticket.modelId(),
+                                ticket.blockCount(),
+                                ticket.stages(),
+                                ticket.account(),
+                                ticket.maxPositions(),
+                                ticket.expiresAtMillis(),
+                                ticket.generation(),
+                                routeTakesImages ? Set.of(Capability.IMAGE_ROWS) : Set.of(),
+                                ticket.tailKey(),
+                                ticket.servedBy(),
+                                ticket.kv()),
                 r -> r.setChat(Chat.newBuilder().addMessages(message)));
     }
 

@@ -14,6 +14,7 @@ import coop.sahkar.model.shard.ShardPlan;
 import coop.sahkar.model.shard.TensorSource;
 import coop.sahkar.model.synthetic.RandomModel;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
@@ -73,8 +74,8 @@ class PipelinedRingTest {
     private int draftFrames;
     private Sampling sampling =
             Sampling.builder()
-                    .repetitionPenalty(1.3f)
-                    .presencePenalty(0.5f)
+                    .set(Parameter.REPETITION_PENALTY, 1.3f)
+                    .set(Parameter.PRESENCE_PENALTY, 0.5f)
                     .grammar("root ::= [a-z ]{200}")
                     .grammarFrom(PROMPT.length)
                     .build();
@@ -131,7 +132,12 @@ class PipelinedRingTest {
             throws Exception {
         Assumptions.assumeTrue(TestModels.preferred().hasMtp(), "needs llama.cpp v0.9 or later");
         // The penalty prevents repetitions, from which prompt lookup would draft.
-        sampling = Sampling.builder().temperature(temperature).seed(1).presencePenalty(2).build();
+        sampling =
+                Sampling.builder()
+                        .temperature(temperature)
+                        .seed(1)
+                        .set(Parameter.PRESENCE_PENALTY, 2)
+                        .build();
         Path model = writePredictableModel(architecture);
         load(model, false);
         RecordingSink plain = generate(1, new Drafter(PROMPT, new int[0], false));

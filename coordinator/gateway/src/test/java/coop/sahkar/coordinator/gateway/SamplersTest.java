@@ -79,6 +79,12 @@ class SamplersTest {
     }
 
     @Test
+    void llamaServersNameOfThePenaltyWindowWins() {
+        assertThat(sampling(CHAT, "\"penalty_window\":1,\"repeat_last_n\":2").getPenaltyWindow())
+                .isEqualTo(2);
+    }
+
+    @Test
     void aModelsDefaultsRankBetweenTheRequestsValuesAndTheDialects() {
         setDefaults(
                 "temperature=0.5 top_k=3 repetition_penalty=1.5 penalty_window=9 xtc_probability=0.5");

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.llama.sampling;
 
 import coop.sahkar.proto.LogitBias;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.llama.binding.SamplerBindings;
 import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
@@ -69,19 +70,13 @@ public final class LlamaSampler implements TokenSampler {
 
     private static void validate(Sampling sampling, int vocabulary) {
         require(
-                sampling.temperature() >= 0 && Float.isFinite(sampling.temperature()),
-                "the temperature must be 0 or more");
+                sampling.samplers().values().stream().allMatch(Float::isFinite),
+                "the samplers' parameters must be finite");
+        require(sampling.temperature() >= 0, "the temperature must be 0 or more");
         require(
-                sampling.repetitionPenalty() > 0 && Float.isFinite(sampling.repetitionPenalty()),
+                sampling.get(Parameter.REPETITION_PENALTY) > 0,
                 "the repetition penalty must be more than 0");
-        require(
-                Float.isFinite(sampling.frequencyPenalty())
-                        && Float.isFinite(sampling.presencePenalty()),
-                "penalties must be finite");
         require(sampling.penaltyWindow() >= -1, "the penalty window must be -1 or more");
-        require(
-                !Float.isNaN(sampling.topP() + sampling.minP() + sampling.typicalP()),
-                "probabilities must be numbers");
         for (Map.Entry<Integer, Float> entry : sampling.logitBias().entrySet()) {
             int token = entry.getKey();
             require(

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama.sampling;
 
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.llama.binding.SamplerBindings;
 import coop.sahkar.worker.stage.Sampling;
 import java.lang.foreign.MemorySegment;
@@ -25,14 +26,6 @@ final class PenaltySampler implements AutoCloseable {
         this.sampling = sampling;
         capacity = wholeSession() ? INITIAL_CAPACITY : sampling.penaltyWindow();
         sampler = open();
-    }
-
-    /** Whether these parameters change any logit. */
-    static boolean isEnabled(Sampling sampling) {
-        return sampling.penaltyWindow() != 0
-                && (sampling.repetitionPenalty() != 1
-                        || sampling.frequencyPenalty() != 0
-                        || sampling.presencePenalty() != 0);
     }
 
     /**
@@ -61,9 +54,9 @@ final class PenaltySampler implements AutoCloseable {
         return calls.penalties(
                 vocabulary,
                 capacity,
-                sampling.repetitionPenalty(),
-                sampling.frequencyPenalty(),
-                sampling.presencePenalty());
+                sampling.get(Parameter.REPETITION_PENALTY),
+                sampling.get(Parameter.FREQUENCY_PENALTY),
+                sampling.get(Parameter.PRESENCE_PENALTY));
     }
 
     @Override

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.llama.sampling;
 
 import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.llama.binding.SamplerBindings;
 import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
@@ -40,7 +41,6 @@ final class SamplerChain implements AutoCloseable {
     private final SamplerBindings calls;
     private final Candidates candidates;
     private final Sampling sampling;
-    private final Sampling.Extended extended;
     private final List<SamplerType> types;
     private final List<Step> steps = new ArrayList<>();
     private final List<Runnable> cleanup = new ArrayList<>();
@@ -58,16 +58,16 @@ final class SamplerChain implements AutoCloseable {
         this.calls = calls;
         this.candidates = candidates;
         this.sampling = sampling;
-        extended = sampling.extended();
-        types = order().stream().filter(this::isEnabled).toList();
+
+        types = order().stream().filter(sampling::isOn).toList();
         for (SamplerType type : types) {
             steps.add(open(type, tokenText));
         }
     }
 
     private List<SamplerType> order() {
-        if (!extended.order().isEmpty()) {
-            return extended.order().stream()
+        if (!sampling.order().isEmpty()) {
+            return sampling.order().stream()
                     .map(name -> SamplerType.named(name).orElseThrow())
                     .toList();
         }
@@ -79,15 +79,15 @@ final class SamplerChain implements AutoCloseable {
     /** True if the token is the argmax after penalties, so that no filter has to run. */
     boolean isGreedy() {
         return sampling.temperature() == 0
-                && extended.dynatempRange() == 0
-                && extended.xtcProbability() == 0
-                && extended.order().isEmpty();
+                && sampling.get(Parameter.DYNATEMP_RANGE) == 0
+                && sampling.get(Parameter.XTC_PROBABILITY) == 0
+                && sampling.order().isEmpty();
     }
 
     /** True if the chain at most applies penalties, and after them a fixed temperature. */
     boolean isUnfiltered() {
         return sampling.temperature() > 0
-                && extended.dynatempRange() == 0
+                && sampling.get(Parameter.DYNATEMP_RANGE) == 0
                 && Collections.indexOfSubList(UNFILTERED, types) >= 0;
     }
 
@@ -125,43 +125,28 @@ final class SamplerChain implements AutoCloseable {
     }
 
     private int minKeep() {
-        return Math.max(1, extended.minKeep());
-    }
-
-    private boolean isEnabled(SamplerType type) {
-        return switch (type) {
-            case PENALTIES -> PenaltySampler.isEnabled(sampling);
-            case DRY -> extended.dry().multiplier() > 0;
-            case TOP_N_SIGMA -> extended.topNSigma() > 0;
-            case TOP_K -> sampling.topK() > 0;
-            case TOP_A -> extended.topA() > 0;
-            case TYP_P -> sampling.typicalP() < 1;
-            case TOP_P -> sampling.topP() < 1;
-            case MIN_P -> sampling.minP() > 0;
-            case XTC -> extended.xtcProbability() > 0;
-            case TEMPERATURE -> sampling.temperature() != 1 || extended.dynatempRange() > 0;
-        };
+        return Math.max(1, (int) sampling.get(Parameter.MIN_KEEP));
     }
 
     private Step open(SamplerType type, IntFunction<byte[]> tokenText) {
         int minKeep = minKeep();
         return switch (type) {
             case PENALTIES -> penalties();
-            case DRY -> dry(new DryPenalty(extended.dry(), tokenText));
+            case DRY -> dry(new DryPenalty(sampling.dry(), tokenText));
             // b4916 counts logits of minus infinity in the standard deviation.
             case TOP_N_SIGMA ->
                     after(
                             candidates::dropImpossible,
-                            nativeStep(calls.topNSigma(extended.topNSigma())));
+                            nativeStep(calls.topNSigma(sampling.get(Parameter.TOP_N_SIGMA))));
             case TOP_K -> nativeStep(calls.topK(sampling.topK()));
             case TOP_A -> (_, _) -> topA();
             case TYP_P ->
                     after(
                             () -> candidates.keepWithin(MAX_TYPICAL_GAP),
-                            nativeStep(calls.typical(sampling.typicalP(), minKeep)));
+                            nativeStep(calls.typical(sampling.get(Parameter.TYPICAL_P), minKeep)));
             case TOP_P -> nativeStep(calls.topP(sampling.topP(), minKeep));
             case MIN_P -> nativeStep(calls.minP(sampling.minP(), minKeep));
-            case XTC -> xtc(nativeStep(calls.xtc(extended.xtcThreshold(), minKeep)));
+            case XTC -> xtc(nativeStep(calls.xtc(sampling.get(Parameter.XTC_THRESHOLD), minKeep)));
             case TEMPERATURE -> temperature();
         };
     }
@@ -191,13 +176,14 @@ final class SamplerChain implements AutoCloseable {
 
     /** Keeps p >= a * max(p)^2, as KoboldCpp does; llama.cpp has no top-a. */
     private void topA() {
-        candidates.keepWithin(-Math.log(extended.topA() * candidates.maxProbability()));
+        candidates.keepWithin(
+                -Math.log(sampling.get(Parameter.TOP_A) * candidates.maxProbability()));
     }
 
     private Step xtc(Step exclude) {
         return (position, history) -> {
             double coin = PositionRandom.uniform(sampling.seed() ^ XTC_STREAM, position);
-            if (coin < extended.xtcProbability()) {
+            if (coin < sampling.get(Parameter.XTC_PROBABILITY)) {
                 exclude.apply(position, history);
             }
         };
@@ -205,7 +191,7 @@ final class SamplerChain implements AutoCloseable {
 
     private Step temperature() {
         float temperature = sampling.temperature();
-        float range = extended.dynatempRange();
+        float range = sampling.get(Parameter.DYNATEMP_RANGE);
         if (range == 0) {
             return temperature == 0
                     ? (_, _) -> candidates.fillSingle(candidates.argmax())
@@ -215,7 +201,9 @@ final class SamplerChain implements AutoCloseable {
         float max = Math.max(temperature + range, min);
         return nativeStep(
                 calls.dynamicTemperature(
-                        (max + min) / 2, (max - min) / 2, extended.dynatempExponent()));
+                        (max + min) / 2,
+                        (max - min) / 2,
+                        sampling.get(Parameter.DYNATEMP_EXPONENT)));
     }
 
     /** Applies every step to the candidates for the token at {@code position}. */

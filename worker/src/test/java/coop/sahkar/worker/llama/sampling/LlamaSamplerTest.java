@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.llama.TestModels;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
@@ -42,7 +43,7 @@ class LlamaSamplerTest {
     /** Variations of {@code PLAIN}, which is plain sampling at temperature 1. */
     private record Parameters(Sampling sampling) {
         static final Parameters PLAIN =
-                of(Sampling.builder().temperature(1).penaltyWindow(64).seed(42));
+                of(Sampling.builder().temperature(1).set(Parameter.PENALTY_WINDOW, 64).seed(42));
 
         static Parameters of(Sampling.Builder builder) {
             return new Parameters(builder.build());
@@ -53,16 +54,21 @@ class LlamaSamplerTest {
         }
 
         Parameters filters(int k, float p, float min, float typical) {
-            return of(sampling.toBuilder().topK(k).topP(p).minP(min).typicalP(typical));
+            return of(
+                    sampling.toBuilder()
+                            .set(Parameter.TOP_K, k)
+                            .set(Parameter.TOP_P, p)
+                            .set(Parameter.MIN_P, min)
+                            .set(Parameter.TYPICAL_P, typical));
         }
 
         Parameters penalties(float repetition, float frequency, float presence, int window) {
             return of(
                     sampling.toBuilder()
-                            .repetitionPenalty(repetition)
-                            .frequencyPenalty(frequency)
-                            .presencePenalty(presence)
-                            .penaltyWindow(window));
+                            .set(Parameter.REPETITION_PENALTY, repetition)
+                            .set(Parameter.FREQUENCY_PENALTY, frequency)
+                            .set(Parameter.PRESENCE_PENALTY, presence)
+                            .set(Parameter.PENALTY_WINDOW, window));
         }
 
         Parameters bias(int token, float value) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.CallSyntax;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaVocabulary;
@@ -47,8 +48,8 @@ class TokenGrammarTest {
     private static Sampling sampling(String grammar, float temperature, long seed) {
         return Sampling.builder()
                 .temperature(temperature)
-                .topP(0.95f)
-                .typicalP(0.9f)
+                .set(Parameter.TOP_P, 0.95f)
+                .set(Parameter.TYPICAL_P, 0.9f)
                 .seed(seed)
                 .grammar(grammar)
                 .grammarFrom(PROMPT)

@@ -2,11 +2,12 @@ package coop.sahkar.coordinator.gateway.core;
 
 import coop.sahkar.coordinator.state.ModelTask;
 import coop.sahkar.proto.DefaultParameter;
-import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ReasoningBudgets;
+import coop.sahkar.proto.SamplerType.Parameter;
+import coop.sahkar.proto.SamplingRanges;
 import coop.sahkar.proto.grammar.Grammar;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
@@ -18,6 +19,7 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.TextBatch;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -27,11 +29,6 @@ import org.jspecify.annotations.Nullable;
  * methods are pure. Errors use the field names of the HTTP API.
  */
 public final class RequestRules {
-    /** Larger than any vocabulary. */
-    public static final int MAX_TOP_K = (int) DefaultParameter.TOP_K.max();
-
-    /** The default penalty window: all tokens of the session. */
-    public static final int WHOLE_SESSION = -1;
 
     /** A generous limit on the length of a model id, including its digest. */
     static final int MAX_MODEL_CHARS = 256;
@@ -228,48 +225,32 @@ public final class RequestRules {
     }
 
     private static @Nullable Problem checkSampling(SamplingMessage sampling) {
-        Problem[] problems = {
-            checkRange(DefaultParameter.TEMPERATURE, sampling.getTemperature()),
-            checkRange(DefaultParameter.TOP_K, sampling.getTopK()),
-            checkRange(DefaultParameter.TOP_P, sampling.getTopP()),
-            checkRange(DefaultParameter.MIN_P, sampling.getMinP()),
-            checkRange(DefaultParameter.TYPICAL_P, sampling.getTypicalP()),
-            checkRange(DefaultParameter.REPETITION_PENALTY, sampling.getRepetitionPenalty()),
-            checkRange(DefaultParameter.FREQUENCY_PENALTY, sampling.getFrequencyPenalty()),
-            checkRange(DefaultParameter.PRESENCE_PENALTY, sampling.getPresencePenalty()),
-            checkRange(DefaultParameter.PENALTY_WINDOW, sampling.getPenaltyWindow()),
-            checkBias(sampling.getLogitBiasMap()),
-            ExtendedSampling.check(sampling).orElse(null),
-            checkRange(
-                    "top_logprobs",
-                    sampling.getChances() == 0 ? 0 : sampling.getChances() - 1,
-                    0,
-                    Limits.MAX_TOP_CHANCES)
-        };
-        for (Problem problem : problems) {
-            if (problem != null) {
-                return problem;
-            }
-        }
-        return null;
+        int topLogprobs = sampling.getChances() == 0 ? 0 : sampling.getChances() - 1;
+        return SamplingRanges.check(sampling)
+                .or(() -> checkBias(sampling.getLogitBiasMap()))
+                .or(() ->
+                        SamplingRanges.range(
+                                "top_logprobs", topLogprobs, 0, Limits.MAX_TOP_CHANCES))
+                .orElse(null);
     }
 
-    private static @Nullable Problem checkBias(Map<Integer, Float> bias) {
+    private static Optional<Problem> checkBias(Map<Integer, Float> bias) {
         if (bias.size() > Limits.MAX_LOGIT_BIAS) {
-            return Problem.inField(
-                    "logit_bias",
-                    "logit_bias may name at most %d tokens.".formatted(Limits.MAX_LOGIT_BIAS));
+            return Optional.of(
+                    Problem.inField(
+                            "logit_bias",
+                            "logit_bias may name at most %d tokens."
+                                    .formatted(Limits.MAX_LOGIT_BIAS)));
         }
-        for (Map.Entry<Integer, Float> entry : bias.entrySet()) {
-            Problem problem =
-                    checkRange("logit_bias", entry.getValue(), LogitBias.BAN, LogitBias.MAX);
-            if (problem != null || entry.getKey() < 0) {
-                return problem != null
-                        ? problem
-                        : Problem.inField("logit_bias", "logit_bias has an invalid token id.");
-            }
+        if (bias.keySet().stream().anyMatch(token -> token < 0)) {
+            return Optional.of(
+                    Problem.inField("logit_bias", "logit_bias has an invalid token id."));
         }
-        return null;
+        return bias.values().stream()
+                .flatMap(value ->
+                        SamplingRanges.range("logit_bias", value, LogitBias.BAN, LogitBias.MAX)
+                                .stream())
+                .findFirst();
     }
 
     private static @Nullable Problem checkGrammar(GenerateRequest request) {
@@ -278,22 +259,6 @@ public final class RequestRules {
         return (hasTools ? Grammar.faultWithTools(grammar) : Grammar.fault(grammar))
                 .map(error -> Problem.inField("response_format", "The grammar " + error + "."))
                 .orElse(null);
-    }
-
-    private static @Nullable Problem checkRange(DefaultParameter parameter, double value) {
-        return checkRange(parameter.wireName(), value, parameter.min(), parameter.max());
-    }
-
-    private static @Nullable Problem checkRange(
-            String field, double value, double min, double max) {
-        return value >= min && value <= max
-                ? null
-                : Problem.inField(
-                        field, "%s must be a number from %s to %s.".formatted(field, min, max));
-    }
-
-    public static boolean hasImages(Chat chat) {
-        return images(chat).findAny().isPresent();
     }
 
     /** Returns the size of a chat's compressed pixels. */
@@ -436,17 +401,10 @@ public final class RequestRules {
     public static GenerateRequest withSamplingDefaults(GenerateRequest request, long seed) {
         SamplingMessage given = request.getSampling();
         SamplingMessage.Builder sampling = given.toBuilder();
-        if (given.getTopP() == 0) {
-            sampling.setTopP(1);
-        }
-        if (given.getTypicalP() == 0) {
-            sampling.setTypicalP(1);
-        }
-        if (given.getRepetitionPenalty() == 0) {
-            sampling.setRepetitionPenalty(1);
-        }
-        if (given.getPenaltyWindow() == 0) {
-            sampling.setPenaltyWindow(WHOLE_SESSION);
+        for (Parameter parameter : Parameter.values()) {
+            if (parameter.get(given) == 0 && parameter.unsetValue() != 0) {
+                parameter.set(sampling, parameter.unsetValue());
+            }
         }
         if (given.getSeed() == 0) {
             sampling.setSeed(seed);

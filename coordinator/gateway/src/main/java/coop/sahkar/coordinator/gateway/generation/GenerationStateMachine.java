@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.routing.RepairQuery;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.KvTerms;
 import coop.sahkar.proto.Limits;
@@ -91,12 +92,6 @@ import org.jspecify.annotations.Nullable;
 public final class GenerationStateMachine {
     /** The interval between attempts to find a successor for a head that is leaving. */
     static final int SUCCESSOR_RETRY_MILLIS = 500;
-
-    /**
-     * An older head, which sends no heartbeats, may be silent this many times longer before the
-     * first token if the prompt has images: a CPU can take minutes for one.
-     */
-    static final int IMAGE_TIMEOUT_FACTOR = 30;
 
     /** A ticket is replaced this many positions early, so that its head is still running then. */
     static final int TICKET_MARGIN = 128;
@@ -327,7 +322,6 @@ public final class GenerationStateMachine {
 
     private final GatewayTimeouts timeouts;
     private final GenerateRequest request;
-    private final boolean hasImages;
     private final int contextLength;
     private final HeadMonitor headMonitor = new HeadMonitor();
 
@@ -360,7 +354,6 @@ public final class GenerationStateMachine {
     /** The current head's latest heartbeat that had a position; null after any other event. */
     private @Nullable Heartbeat lastPosition;
 
-    private boolean headSendsHeartbeats;
     private boolean clientWaiting;
     private long pausedAtMillis;
     private long nowMillis;
@@ -385,7 +378,6 @@ public final class GenerationStateMachine {
             long nowMillis) {
         this.timeouts = timeouts;
         this.request = request;
-        this.hasImages = RequestRules.hasImages(request.getChat());
         this.positions = positions;
         this.contextLength = contextLength;
         this.mayGrow = request.getMaxTokens() == 0;
@@ -536,17 +528,16 @@ public final class GenerationStateMachine {
     private RouteQuery routeQuery(Set<String> avoid) {
         RouteQuery query =
                 new RouteQuery(
-                                request.getModel(),
-                                positions,
-                                avoid,
-                                List.of(),
-                                null,
-                                0,
-                                "",
-                                Set.of(),
-                                request.getServedByList(),
-                                KvTerms.FIXED)
-                        .withImages(hasImages);
+                        request.getModel(),
+                        positions,
+                        avoid,
+                        List.of(),
+                        null,
+                        0,
+                        "",
+                        Capability.neededBy(request),
+                        request.getServedByList(),
+                        KvTerms.FIXED);
         int tokens = plan.sessionTokens(RequestRules.estimatePromptTokens(request));
         Ticket last = plan.ticket();
         return last == null
@@ -638,7 +629,6 @@ public final class GenerationStateMachine {
         Call call = new Call(++callCount, sealed.ticket().head().workerId());
         head = call;
         lastEventMillis = nowMillis;
-        headSendsHeartbeats = false;
         headMonitor.onNewHead(nowMillis);
         emit(new HeadAction.Open(call, sealed, checkpoint()));
         if (clientWaiting) {
@@ -702,7 +692,6 @@ public final class GenerationStateMachine {
 
     /** The client receives only those heartbeats that show a stage catching up. */
     private void onHeartbeat(Call call, GenerationEvent event) {
-        headSendsHeartbeats = true;
         lastEventMillis = nowMillis;
         headMonitor.onHeartbeat(nowMillis);
         Heartbeat beat = event.getPrefilled().getHeartbeat();
@@ -848,10 +837,7 @@ public final class GenerationStateMachine {
 
     private void checkHead(Call call, boolean gone) {
         long timeoutMillis =
-                plan.isPrefilling()
-                        ? (long) timeouts.firstTokenMillis()
-                                * (hasImages && !headSendsHeartbeats ? IMAGE_TIMEOUT_FACTOR : 1)
-                        : timeouts.nextTokenMillis();
+                plan.isPrefilling() ? timeouts.firstTokenMillis() : timeouts.nextTokenMillis();
         if (gone && silentHead(nowMillis) != null) {
             onHeadUnresponsive(call, "has stopped reporting to the pool");
         } else if (headMonitor.tryStartProbe(clientReadyMillis, nowMillis)) {

@@ -15,7 +15,6 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import java.util.List;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -49,17 +48,7 @@ public final class ProbeClient implements ProbeRunner {
 
         GenerateRequest request = request(modelId);
         RouteQuery routeRequest =
-                new RouteQuery(
-                                request.getModel(),
-                                RequestRules.positionsToReserve(request),
-                                Set.of(),
-                                List.of(),
-                                null,
-                                0,
-                                "",
-                                Set.of(),
-                                List.of(),
-                                KvTerms.FIXED)
+                RouteQuery.newSession(request.getModel(), RequestRules.positionsToReserve(request))
                         .withKv(new KvTerms(RequestRules.estimatePromptTokens(request), 1, 0));
         return AdmissionController.selectRoute(runner.pool().routes(), routeRequest)
                         instanceof RouteResult.Found(var route)

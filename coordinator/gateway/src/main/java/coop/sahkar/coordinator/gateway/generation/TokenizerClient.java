@@ -3,12 +3,13 @@ package coop.sahkar.coordinator.gateway.generation;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.Problems;
-import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.AdmissionQueue.Flow;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.coordinator.routing.RouteQuery;
 import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.proto.Capabilities;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Problem;
@@ -20,6 +21,7 @@ import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.DetokenizeReply;
 import coop.sahkar.proto.v1.DetokenizeRequest;
+import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.SignedTicket;
@@ -89,7 +91,7 @@ public final class TokenizerClient {
 
     /** Returns a chat whose images have only their dimensions, which determine their tokens. */
     public static Chat withoutPixels(Chat chat) {
-        if (!RequestRules.hasImages(chat)) {
+        if (!Capabilities.hasImages(chat)) {
             return chat;
         }
         Chat.Builder stripped = chat.toBuilder();
@@ -160,7 +162,7 @@ public final class TokenizerClient {
     private RouteQuery query(String model, List<String> servedBy, Chat chat) {
         return RouteQuery.newSession(modelId(model), 1)
                 .withServedBy(servedBy)
-                .withImages(RequestRules.hasImages(chat));
+                .withNeeds(Capability.neededBy(GenerateRequest.newBuilder().setChat(chat).build()));
     }
 
     private void release(RouteResult route) {

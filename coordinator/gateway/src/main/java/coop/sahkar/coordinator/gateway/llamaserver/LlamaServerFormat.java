@@ -14,9 +14,10 @@ import coop.sahkar.coordinator.gateway.http.ServerSentEvents;
 import coop.sahkar.coordinator.gateway.openai.Logprobs;
 import coop.sahkar.coordinator.gateway.request.OpenAiRequest;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
-import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -214,20 +215,17 @@ final class LlamaServerFormat implements ApiFormat {
         ObjectNode json = Json.object();
         json.put("n_predict", request.getMaxTokens() == 0 ? -1 : request.getMaxTokens());
         json.put("seed", sampling.getSeed());
-        json.put("temperature", sampling.getTemperature());
-        json.put("top_k", sampling.getTopK());
-        json.put("top_p", sampling.getTopP());
-        json.put("min_p", sampling.getMinP());
-        json.put("typical_p", sampling.getTypicalP());
-        json.put("repeat_penalty", sampling.getRepetitionPenalty());
+        for (SamplerType type : SamplerType.values()) {
+            for (Parameter parameter :
+                    type.letter().isEmpty() ? List.<Parameter>of() : type.switches()) {
+                if (parameter.isInteger()) {
+                    json.put(parameter.llamaName(), (int) parameter.get(sampling));
+                } else {
+                    json.put(parameter.llamaName(), parameter.get(sampling));
+                }
+            }
+        }
         json.put("repeat_last_n", sampling.getPenaltyWindow());
-        json.put("presence_penalty", sampling.getPresencePenalty());
-        json.put("frequency_penalty", sampling.getFrequencyPenalty());
-        ExtendedSamplingMessage extended = sampling.getExtended();
-        json.put("top_n_sigma", extended.getTopNSigma());
-        json.put("dry_multiplier", extended.getDryMultiplier());
-        json.put("xtc_probability", extended.getXtcProbability());
-        json.put("dynatemp_range", extended.getDynatempRange());
         json.put("grammar", sampling.getGrammar());
         request.getStopList().forEach(json.putArray("stop")::add);
         return json;

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.TokenizerClient;
 import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.state.ModelTask;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.ChatMessage;
@@ -103,7 +104,7 @@ public final class AliasSelector {
         }
         List<ModelStatus> candidates =
                 narrow(listed, model -> suits.test(runner.pool().task(model.getModelId())));
-        if (RequestRules.hasImages(request.getChat())) {
+        if (Capabilities.hasImages(request.getChat())) {
             candidates = narrow(candidates, ModelStatus::getVision);
         }
         candidates =

@@ -1,65 +1,58 @@
 package coop.sahkar.coordinator.gateway.request;
 
-import static coop.sahkar.coordinator.gateway.request.SamplingReader.number;
+import static coop.sahkar.coordinator.gateway.request.SamplingReader.value;
 
 import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
-import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
 
 /**
- * Reads top-n-sigma, top-a, DRY, XTC, dynamic temperature and {@code min_keep}, with llama-server's
- * defaults. A sampler that is off sets no field, so older workers can serve a request that sends
- * only neutral values.
+ * Reads the samplers whose parameters depend on each other: DRY, XTC and the dynamic temperature. A
+ * sampler that is off sets no field.
  */
 final class ExtendedSamplingReader {
-    static final List<String> TOP_N_SIGMA = List.of("top_n_sigma", "nsigma", "top_nsigma");
-    private static final List<String> DRY_WINDOW = List.of("dry_penalty_last_n", "dry_range");
     private static final List<String> MIN_TEMPERATURE = List.of("dynatemp_low", "dynatemp_min");
     private static final List<String> MAX_TEMPERATURE = List.of("dynatemp_high", "dynatemp_max");
-    private static final List<String> EXPONENT = List.of("dynatemp_exponent", "dynatemp_exp");
+    private static final Set<SamplerType> SAMPLERS =
+            Set.of(SamplerType.DRY, SamplerType.XTC, SamplerType.TEMPERATURE);
+
     private static final String BREAKERS = "dry_sequence_breakers";
 
+    /** The names that it reads besides those of the table. */
     static final List<String> NAMES =
-            Stream.of(
-                            List.of("top_a", "min_keep", "xtc_probability", "xtc_threshold"),
-                            List.of("dry_multiplier", "dry_base", "dry_allowed_length", BREAKERS),
-                            List.of("dynatemp_range", "dynamic_temperature"),
-                            TOP_N_SIGMA,
-                            DRY_WINDOW,
-                            MIN_TEMPERATURE,
-                            MAX_TEMPERATURE,
-                            EXPONENT)
+            Stream.of(List.of(BREAKERS, "dynamic_temperature"), MIN_TEMPERATURE, MAX_TEMPERATURE)
                     .flatMap(List::stream)
                     .toList();
 
-    private static final float DEFAULT_DRY_BASE = 1.75f;
-    private static final int DEFAULT_DRY_ALLOWED_LENGTH = 2;
     private static final List<String> DEFAULT_BREAKERS = List.of("\n", ":", "\"", "*");
-    static final float DEFAULT_XTC_THRESHOLD = 0.1f;
 
     /** No two tokens can exceed this probability, so a higher threshold turns XTC off. */
     private static final float MAX_XTC_THRESHOLD = 0.5f;
 
     private ExtendedSamplingReader() {}
 
+    static boolean reads(Parameter parameter) {
+        return parameter != Parameter.TEMPERATURE
+                && parameter.sampler().filter(SAMPLERS::contains).isPresent();
+    }
+
     /**
      * @param adjusted receives the names of parameters that are set but have no effect
      */
     static void read(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
         ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
-        extended.setTopNSigma(Math.max(0, number(fields, fields.firstPresent(TOP_N_SIGMA), 0)));
-        extended.setTopA(number(fields, "top_a", 0));
-        long minKeep = fields.integer("min_keep", 0, RequestRules.MAX_TOP_K).orElse(0);
-        extended.setMinKeep(minKeep > 1 ? (int) minKeep : 0);
+
         readDry(fields, extended, adjusted);
         readXtc(fields, extended, adjusted);
         readDynamicTemperature(fields, sampling);
@@ -67,23 +60,21 @@ final class ExtendedSamplingReader {
 
     private static void readDry(
             JsonFields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
-        float multiplier = number(fields, "dry_multiplier", 0);
+        float multiplier = value(fields, Parameter.DRY_MULTIPLIER);
         if (multiplier == 0) {
             return;
         }
-        String windowName = fields.firstPresent(DRY_WINDOW);
+        String windowName = fields.firstPresent(Parameter.DRY_PENALTY_LAST_N.names());
         long window = fields.integer(windowName, -1, Integer.MAX_VALUE).orElse(-1);
         if (window == 0 && windowName.equals("dry_penalty_last_n")) { // off, as in llama.cpp
             adjusted.add("dry_multiplier");
             return;
         }
-        float base = number(fields, "dry_base", DEFAULT_DRY_BASE);
-        long allowed =
-                fields.integer("dry_allowed_length", 0, Limits.MAX_DRY_REPEAT_TOKENS)
-                        .orElse(DEFAULT_DRY_ALLOWED_LENGTH);
+        float base = value(fields, Parameter.DRY_BASE);
+
         extended.setDryMultiplier(multiplier)
-                .setDryBase(base < 1 ? DEFAULT_DRY_BASE : base)
-                .setDryAllowedLength((int) allowed)
+                .setDryBase(base < 1 ? Parameter.DRY_BASE.defaultValue() : base)
+                .setDryAllowedLength((int) value(fields, Parameter.DRY_ALLOWED_LENGTH))
                 .setDryPenaltyLastN(Math.clamp(window, 0, Limits.MAX_POSITIONS));
         breakers(fields)
                 .filter(text -> !text.isEmpty())
@@ -118,8 +109,8 @@ final class ExtendedSamplingReader {
 
     private static void readXtc(
             JsonFields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
-        float probability = number(fields, "xtc_probability", 0);
-        float threshold = number(fields, "xtc_threshold", DEFAULT_XTC_THRESHOLD);
+        float probability = value(fields, Parameter.XTC_PROBABILITY);
+        float threshold = value(fields, Parameter.XTC_THRESHOLD);
         if (probability == 0) {
             if (!fields.has("xtc_probability") && fields.has("xtc_threshold")) {
                 extended.setXtcThreshold(threshold); // for the model's default probability
@@ -148,11 +139,11 @@ final class ExtendedSamplingReader {
         if (!fields.flag("dynamic_temperature", true)) {
             return;
         }
-        float range = number(fields, "dynatemp_range", 0);
+        float range = value(fields, Parameter.DYNATEMP_RANGE);
         String maxName = fields.firstPresent(MAX_TEMPERATURE);
-        float max = number(fields, maxName, 0);
+        float max = (float) fields.number(maxName).orElse(0);
         String minName = fields.firstPresent(MIN_TEMPERATURE);
-        float min = number(fields, minName, 0);
+        float min = (float) fields.number(minName).orElse(0);
         if (range <= 0 && max != 0 && max != min) {
             if (min < 0 || min > max) {
                 throw new InvalidRequestException(
@@ -164,7 +155,7 @@ final class ExtendedSamplingReader {
         if (range > 0) {
             sampling.getExtendedBuilder()
                     .setDynatempRange(range)
-                    .setDynatempExponent(number(fields, fields.firstPresent(EXPONENT), 1));
+                    .setDynatempExponent(value(fields, Parameter.DYNATEMP_EXPONENT));
         }
     }
 }

@@ -20,15 +20,15 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
 
 /**
  * Reads llama-server's {@code samplers} and KoboldCpp's {@code sampler_order}. A sampler that the
  * list omits is turned off. Workers receive an order only if the active samplers are not in the
- * default one, so that older workers can serve the usual lists.
+ * default one.
  */
 final class SamplerOrder {
     private static final String SAMPLERS = "samplers";
@@ -42,21 +42,9 @@ final class SamplerOrder {
     /** Characters of an unknown name that an error message repeats. */
     private static final int MAX_QUOTED_CHARS = 40;
 
-    /** The letters of llama.cpp's short form. */
+    /** The letters of the samplers that llama.cpp has and Sahkar lacks. */
     private static final Map<String, String> ALIASES =
-            Map.ofEntries(
-                    Map.entry("e", "penalties"),
-                    Map.entry("d", "dry"),
-                    Map.entry("s", "top_n_sigma"),
-                    Map.entry("k", "top_k"),
-                    Map.entry("y", "typ_p"),
-                    Map.entry("p", "top_p"),
-                    Map.entry("m", "min_p"),
-                    Map.entry("x", "xtc"),
-                    Map.entry("t", "temperature"),
-                    Map.entry("i", "infill"),
-                    Map.entry("a", "adaptive_p"),
-                    Map.entry("f", "tfs_z"));
+            Map.of("i", "infill", "a", "adaptive_p", "f", "tfs_z");
 
     /**
      * Always off here: {@link UnsupportedParameters} refuses the parameters that would turn them
@@ -93,7 +81,7 @@ final class SamplerOrder {
                 turnOff(type, fields, sampling, adjusted);
             }
         }
-        List<SamplerType> active = order.stream().filter(type -> isOn(type, sampling)).toList();
+        List<SamplerType> active = order.stream().filter(type -> type.isOn(sampling)).toList();
         if (Set.copyOf(active).size() < active.size()) {
             throw new InvalidRequestException(field, field + " may name each sampler only once.");
         }
@@ -120,15 +108,13 @@ final class SamplerOrder {
             List<SamplerType> listed, SamplingMessage requested, SamplingMessage.Builder sampling) {
         List<SamplerType> order = new ArrayList<>(listed);
         for (SamplerType type : SamplerType.values()) {
-            if (!order.contains(type) && isOn(type, requested.toBuilder())) {
-                order.add(
-                        (int) order.stream().takeWhile(other -> other.compareTo(type) < 0).count(),
-                        type);
+            if (!order.contains(type) && type.isOn(requested)) {
+                order.add(usualPlace(type, order), type);
             } else if (!order.contains(type)) {
                 turnOff(type, sampling);
             }
         }
-        setOrder(order.stream().distinct().filter(type -> isOn(type, sampling)).toList(), sampling);
+        setOrder(order.stream().distinct().filter(type -> type.isOn(sampling)).toList(), sampling);
     }
 
     private static void setOrder(List<SamplerType> active, SamplingMessage.Builder sampling) {
@@ -177,14 +163,35 @@ final class SamplerOrder {
             if (name.equals("infill")) { // editor plugins always send it, and work without it
                 adjusted.add(SAMPLERS);
             } else if (!INACTIVE.contains(name)) {
-                order.add(SamplerType.parse(name).orElseThrow(() -> unknown(entry)));
+                order.add(
+                        byLetter(name)
+                                .or(() -> SamplerType.parse(name))
+                                .orElseThrow(() -> unknown(entry)));
             }
         }
-        if (!order.contains(TOP_A)) { // llama.cpp has no top-a, so its clients never list it
-            int earlier = (int) order.stream().takeWhile(type -> type.compareTo(TOP_A) < 0).count();
-            order.add(order.contains(TOP_K) ? order.indexOf(TOP_K) + 1 : earlier, TOP_A);
+        SamplerType previous = null;
+        for (SamplerType type : SamplerType.values()) {
+            // llama.cpp's clients never list a sampler that it lacks.
+            if (type.letter().isEmpty() && !order.contains(type)) {
+                order.add(
+                        order.contains(previous)
+                                ? order.indexOf(previous) + 1
+                                : usualPlace(type, order),
+                        type);
+            }
+            previous = type;
         }
         return order;
+    }
+
+    private static Optional<SamplerType> byLetter(String letter) {
+        return Arrays.stream(SamplerType.values())
+                .filter(type -> !letter.isEmpty() && type.letter().equals(letter))
+                .findFirst();
+    }
+
+    private static int usualPlace(SamplerType type, List<SamplerType> order) {
+        return (int) order.stream().takeWhile(other -> other.compareTo(type) < 0).count();
     }
 
     private static InvalidRequestException unknown(String name) {
@@ -219,62 +226,16 @@ final class SamplerOrder {
             JsonFields fields,
             SamplingMessage.Builder sampling,
             List<String> adjusted) {
-        if (isOn(type, sampling)) {
-            parameters(type).stream().filter(fields::has).forEach(adjusted::add);
+        if (type.isOn(sampling)) {
+            type.switches().stream()
+                    .flatMap(parameter -> parameter.names().stream())
+                    .filter(fields::has)
+                    .forEach(adjusted::add);
             turnOff(type, sampling);
         }
     }
 
     private static void turnOff(SamplerType type, SamplingMessage.Builder sampling) {
-        ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
-        switch (type) {
-            case PENALTIES ->
-                    sampling.setRepetitionPenalty(1).clearFrequencyPenalty().clearPresencePenalty();
-            case DRY -> extended.clearDryMultiplier();
-            case TOP_N_SIGMA -> extended.clearTopNSigma();
-            case TOP_K -> sampling.clearTopK();
-            case TOP_A -> extended.clearTopA();
-            case TYP_P -> sampling.setTypicalP(1);
-            case TOP_P -> sampling.setTopP(1);
-            case MIN_P -> sampling.clearMinP();
-            case XTC -> extended.clearXtcProbability();
-            case TEMPERATURE ->
-                    sampling.setTemperature(1).getExtendedBuilder().clearDynatempRange();
-        }
-    }
-
-    private static List<String> parameters(SamplerType type) {
-        return switch (type) {
-            case PENALTIES ->
-                    Stream.concat(
-                                    SamplingReader.REPETITION_PENALTY.stream(),
-                                    Stream.of("frequency_penalty", "presence_penalty"))
-                            .toList();
-            case DRY -> List.of("dry_multiplier");
-            case TOP_N_SIGMA -> ExtendedSamplingReader.TOP_N_SIGMA;
-            case TYP_P -> SamplingReader.TYPICAL_P;
-            case XTC -> List.of("xtc_probability");
-            case TEMPERATURE -> List.of("temperature", "dynatemp_range");
-            case TOP_K, TOP_A, TOP_P, MIN_P -> List.of(type.wireName());
-        };
-    }
-
-    private static boolean isOn(SamplerType type, SamplingMessage.Builder sampling) {
-        ExtendedSamplingMessage extended = sampling.getExtended();
-        return switch (type) {
-            case PENALTIES ->
-                    sampling.getRepetitionPenalty() != 1
-                            || sampling.getFrequencyPenalty() != 0
-                            || sampling.getPresencePenalty() != 0;
-            case DRY -> extended.getDryMultiplier() != 0;
-            case TOP_N_SIGMA -> extended.getTopNSigma() != 0;
-            case TOP_K -> sampling.getTopK() != 0;
-            case TOP_A -> extended.getTopA() != 0;
-            case TYP_P -> sampling.getTypicalP() != 1;
-            case TOP_P -> sampling.getTopP() != 1;
-            case MIN_P -> sampling.getMinP() != 0;
-            case XTC -> extended.getXtcProbability() != 0;
-            case TEMPERATURE -> sampling.getTemperature() != 1 || extended.getDynatempRange() != 0;
-        };
+        type.switches().forEach(parameter -> parameter.set(sampling, parameter.defaultValue()));
     }
 }

@@ -4,6 +4,7 @@ import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.ModelDefaults;
 import coop.sahkar.proto.ReasoningSwitch;
 import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.ModelDefaultsStatus;
 import coop.sahkar.proto.v1.SamplingMessage;
@@ -55,33 +56,19 @@ record SamplingDefaults(ModelDefaults model, ModelDefaults dialect, ModelDefault
         };
     }
 
+    /** The order and the reasoning switch are applied once all values are known. */
     private static void set(
             GenerateRequest.Builder request, DefaultParameter parameter, String text) {
         SamplingMessage.Builder sampling = request.getSamplingBuilder();
-        boolean isNumber =
-                parameter != DefaultParameter.SAMPLERS
-                        && parameter != DefaultParameter.ENABLE_THINKING;
-        float value = isNumber ? Float.parseFloat(text) : 0;
-        switch (parameter) {
-            case TEMPERATURE -> sampling.setTemperature(value);
-            case TOP_K -> sampling.setTopK((int) value);
-            case TOP_P -> sampling.setTopP(SamplingReader.probabilityMass(value));
-            case MIN_P -> sampling.setMinP(value);
-            case TYPICAL_P -> sampling.setTypicalP(SamplingReader.probabilityMass(value));
-            case REPETITION_PENALTY -> sampling.setRepetitionPenalty(value);
-            case FREQUENCY_PENALTY -> sampling.setFrequencyPenalty(value);
-            case PRESENCE_PENALTY -> sampling.setPresencePenalty(value);
-            case PENALTY_WINDOW -> sampling.setPenaltyWindow((int) value);
-            case XTC_PROBABILITY -> {
-                sampling.getExtendedBuilder().setXtcProbability(value);
-                if (request.getUnsetSamplingList().contains("xtc_threshold")) {
-                    sampling.getExtendedBuilder()
-                            .setXtcThreshold(ExtendedSamplingReader.DEFAULT_XTC_THRESHOLD);
-                }
-            }
-            case XTC_THRESHOLD -> sampling.getExtendedBuilder().setXtcThreshold(value);
-            case REASONING_BUDGET -> request.getReasoningBudgetBuilder().setTokens((int) value);
-            case SAMPLERS, ENABLE_THINKING -> {} // applied once all values are known
+        parameter
+                .sampling()
+                .ifPresent(one ->
+                        one.set(sampling, SamplingReader.wireValue(one, Float.parseFloat(text))));
+        if (parameter == DefaultParameter.XTC_PROBABILITY
+                && request.getUnsetSamplingList().contains("xtc_threshold")) {
+            Parameter.XTC_THRESHOLD.set(sampling, Parameter.XTC_THRESHOLD.defaultValue());
+        } else if (parameter == DefaultParameter.REASONING_BUDGET) {
+            request.getReasoningBudgetBuilder().setTokens(Integer.parseInt(text));
         }
     }
 }

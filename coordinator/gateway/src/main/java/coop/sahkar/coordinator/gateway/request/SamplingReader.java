@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.proto.DefaultParameter;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SamplerType;
+import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.ArrayList;
@@ -28,11 +29,6 @@ public final class SamplingReader {
     private static final long LLAMA_RANDOM_SEED = 0xFFFF_FFFFL;
 
     // Spellings of llama-server, vLLM, KoboldCpp and SillyTavern. The first one present counts.
-    static final List<String> TYPICAL_P = List.of("typical_p", "typ_p", "typical");
-    static final List<String> REPETITION_PENALTY =
-            List.of("repetition_penalty", "repeat_penalty", "rep_pen");
-    private static final List<String> PENALTY_WINDOW =
-            List.of("repeat_last_n", "penalty_window", "rep_pen_range", "repetition_penalty_range");
     private static final List<String> SEED = List.of("seed", "sampler_seed");
     private static final List<String> IGNORE_EOS = List.of("ignore_eos", "ban_eos_token");
     private static final List<String> MIN_TOKENS = List.of("min_tokens", "min_length");
@@ -41,11 +37,10 @@ public final class SamplingReader {
     /** Every supported sampling parameter. Other API dialects pass all of them on. */
     public static final List<String> NAMES =
             Stream.of(
-                            List.of("temperature", "do_sample", "top_k", "top_p", "min_p"),
-                            List.of("frequency_penalty", "presence_penalty", STOP_TOKENS),
-                            TYPICAL_P,
-                            REPETITION_PENALTY,
-                            PENALTY_WINDOW,
+                            Stream.of(Parameter.values())
+                                    .flatMap(one -> one.names().stream())
+                                    .toList(),
+                            List.of("do_sample", STOP_TOKENS),
                             SEED,
                             IGNORE_EOS,
                             MIN_TOKENS,
@@ -64,28 +59,15 @@ public final class SamplingReader {
      * @param adjusted receives the names of parameters that are set but have no effect
      */
     static SamplingMessage read(JsonFields fields, long randomSeed, List<String> adjusted) {
-        String windowName = fields.firstPresent(PENALTY_WINDOW);
-        long window =
-                fields.integer(windowName, -1, Limits.MAX_POSITIONS)
-                        .orElse(RequestRules.WHOLE_SESSION);
         SamplingMessage.Builder sampling =
-                SamplingMessage.newBuilder()
-                        .setTemperature(
-                                fields.flag("do_sample", true)
-                                        ? number(fields, "temperature", 1)
-                                        : 0)
-                        .setTopK((int) topK(fields))
-                        .setTopP(probabilityMass(fields, "top_p"))
-                        .setMinP(number(fields, "min_p", 0))
-                        .setTypicalP(probabilityMass(fields, fields.firstPresent(TYPICAL_P)))
-                        .setRepetitionPenalty(
-                                number(fields, fields.firstPresent(REPETITION_PENALTY), 1))
-                        .setFrequencyPenalty(number(fields, "frequency_penalty", 0))
-                        .setPresencePenalty(number(fields, "presence_penalty", 0))
-                        .setPenaltyWindow((int) window)
-                        .setSeed(seed(fields, randomSeed));
+                SamplingMessage.newBuilder().setSeed(seed(fields, randomSeed));
+        for (Parameter parameter : Parameter.values()) {
+            if (!ExtendedSamplingReader.reads(parameter)) {
+                parameter.set(sampling, wireValue(fields, parameter));
+            }
+        }
         ExtendedSamplingReader.read(fields, sampling, adjusted);
-        if (window == 0 && windowName.equals("repeat_last_n")) { // as in llama.cpp and Ollama
+        if (arePenaltiesOff(fields)) {
             SamplerOrder.turnOff(SamplerType.PENALTIES, fields, sampling, adjusted);
         }
         SamplerOrder.apply(fields, sampling, adjusted);
@@ -102,7 +84,14 @@ public final class SamplingReader {
      */
     static void markUnset(JsonFields fields, GenerateRequest.Builder generate) {
         for (DefaultParameter parameter : DefaultParameter.values()) {
-            if (!isSet(parameter, fields, generate.getSampling())) {
+            boolean unset =
+                    parameter == DefaultParameter.SAMPLERS
+                            ? SamplerOrder.NAMES.stream().noneMatch(fields::has)
+                            : parameter
+                                    .sampling()
+                                    .filter(one -> !isSet(one, fields, generate.getSampling()))
+                                    .isPresent();
+            if (unset) {
                 generate.addUnsetSampling(parameter.wireName());
             }
         }
@@ -110,28 +99,51 @@ public final class SamplingReader {
                 .forEach(type -> generate.addSamplerOrder(type.wireName()));
     }
 
-    private static boolean isSet(
-            DefaultParameter parameter, JsonFields fields, SamplingMessage sampling) {
-        boolean named = fields.has(parameter.wireName());
-        boolean penaltiesOff =
-                fields.integer("repeat_last_n", -1, Limits.MAX_POSITIONS).orElse(-1) == 0;
+    private static boolean isSet(Parameter parameter, JsonFields fields, SamplingMessage sampling) {
+        if (parameter.names().stream().anyMatch(fields::has)) {
+            return true;
+        }
+        if (parameter == Parameter.TEMPERATURE) {
+            boolean fromBounds =
+                    sampling.getExtended().getDynatempRange() > 0
+                            && value(fields, Parameter.DYNATEMP_RANGE) <= 0;
+            return fromBounds || !fields.flag("do_sample", true);
+        }
+        return arePenaltiesOff(fields) && SamplerType.PENALTIES.switches().contains(parameter);
+    }
+
+    /** As in llama.cpp and Ollama. Under its other names, a window of 0 is the whole session. */
+    private static boolean arePenaltiesOff(JsonFields fields) {
+        return fields.integer("repeat_last_n", -1, Limits.MAX_POSITIONS).orElse(-1) == 0;
+    }
+
+    /**
+     * Returns a parameter as its protobuf field has it; other servers also turn some off with -1 or
+     * 1.
+     */
+    private static float wireValue(JsonFields fields, Parameter parameter) {
         return switch (parameter) {
-            case TEMPERATURE ->
-                    named
-                            || !fields.flag("do_sample", true)
-                            || (sampling.getExtended().getDynatempRange() > 0
-                                    && number(fields, "dynatemp_range", 0)
-                                            <= 0); // from its two bounds
-            case TYPICAL_P -> TYPICAL_P.stream().anyMatch(fields::has);
-            case REPETITION_PENALTY ->
-                    penaltiesOff || REPETITION_PENALTY.stream().anyMatch(fields::has);
-            case FREQUENCY_PENALTY, PRESENCE_PENALTY -> penaltiesOff || named;
-            case PENALTY_WINDOW -> PENALTY_WINDOW.stream().anyMatch(fields::has);
-            case SAMPLERS -> SamplerOrder.NAMES.stream().anyMatch(fields::has);
-            case TOP_K, TOP_P, MIN_P, XTC_PROBABILITY, XTC_THRESHOLD -> named;
-            case REASONING_BUDGET, ENABLE_THINKING ->
-                    true; // other messages say whether they are set
+            case TEMPERATURE -> fields.flag("do_sample", true) ? value(fields, parameter) : 0;
+            case TOP_K ->
+                    Math.max(0, fields.integer("top_k", -1, (long) parameter.max()).orElse(0));
+            case TOP_N_SIGMA -> Math.max(0, value(fields, parameter));
+            case MIN_KEEP -> value(fields, parameter) > 1 ? value(fields, parameter) : 0;
+            default -> wireValue(parameter, value(fields, parameter));
         };
+    }
+
+    static float wireValue(Parameter parameter, float value) {
+        boolean isMass = parameter == Parameter.TOP_P || parameter == Parameter.TYPICAL_P;
+        return isMass && value == 0 ? ALMOST_ZERO : value;
+    }
+
+    /** Returns a parameter as the request has it under any name, or else its default. */
+    static float value(JsonFields fields, Parameter parameter) {
+        String name = fields.firstPresent(parameter.names());
+        return parameter.isInteger()
+                ? fields.integer(name, (long) parameter.min(), (long) parameter.max())
+                        .orElse((long) parameter.defaultValue())
+                : (float) fields.number(name).orElse(parameter.defaultValue());
     }
 
     private static long seed(JsonFields fields, long randomSeed) {
@@ -144,22 +156,6 @@ public final class SamplingReader {
                         ? seed.bigIntegerValue().longValue() // an unsigned 64-bit seed
                         : fields.integer(name, Long.MIN_VALUE, Long.MAX_VALUE).orElse(RANDOM_SEED);
         return requested == RANDOM_SEED || requested == LLAMA_RANDOM_SEED ? randomSeed : requested;
-    }
-
-    private static long topK(JsonFields fields) {
-        return Math.max(0, fields.integer("top_k", -1, RequestRules.MAX_TOP_K).orElse(0));
-    }
-
-    private static float probabilityMass(JsonFields fields, String name) {
-        return probabilityMass(number(fields, name, 1));
-    }
-
-    static float probabilityMass(float value) {
-        return value == 0 ? ALMOST_ZERO : value;
-    }
-
-    static float number(JsonFields fields, String name, float defaultValue) {
-        return (float) fields.number(name).orElse(defaultValue);
     }
 
     private static void readStopConditions(JsonFields fields, SamplingMessage.Builder sampling) {

@@ -136,7 +136,7 @@ class GenerationStateMachineTest {
     }
 
     @Test
-    void aHeadWithoutHeartbeatsMayEncodeImagesForMinutesButNotForever() {
+    void aChatWithImagesNeedsWorkersForThemAndReservesTheirRows() {
         GenerateRequest.Builder request = GenerateRequest.newBuilder().setModel("m@d");
         request.getChatBuilder()
                 .addMessagesBuilder()
@@ -150,19 +150,6 @@ class GenerationStateMachineTest {
         RouteQuery query = ((RoutingAction.Enqueue) handle(new Event.Start()).getFirst()).query();
         assertThat(query.images()).isTrue();
         assertThat(query.kv().expectedTokens()).isBetween(300, 320);
-        handle(routed(ROUTE_A));
-        receive(CALL_A, STARTED);
-        handle(new Event.ClientReady());
-
-        nowMillis =
-                (long) GenerationStateMachine.IMAGE_TIMEOUT_FACTOR * TIMEOUTS.firstTokenMillis();
-        assertThat(handle(TICK)).anyMatch(HeadAction.Probe.class::isInstance);
-        handle(new Event.Probed(CALL_A, true));
-        handle(TICK);
-        assertThat(machine.state()).isEqualTo(State.STREAMING);
-        nowMillis++;
-        handle(TICK);
-        assertThat(machine.state()).isEqualTo(State.BACKOFF);
     }
 
     @Test

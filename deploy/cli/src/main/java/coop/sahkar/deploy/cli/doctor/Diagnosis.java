@@ -359,6 +359,7 @@ public final class Diagnosis {
                     case IMAGE_ENCODER -> legacy || library.startsWith("llama.cpp v0.");
                     case FLASH_ATTENTION, PLANNED_SESSIONS, ENCODERS, V09_MODELS, IMAGE_ROWS ->
                             legacy;
+                    default -> false; // it comes with the release, whatever the llama.cpp
                 });
         return missing;
     }
