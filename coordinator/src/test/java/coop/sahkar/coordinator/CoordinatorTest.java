@@ -331,16 +331,17 @@ class CoordinatorTest {
         coordinator.announce("127.0.0.1:1");
         await().until(() -> !coordinator.pool().state().cluster().gateways().isEmpty());
         AccountService accounts = coordinator.accessControl().accounts();
-        accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.of(3_600_000));
+        accounts.models().scheduleWithdrawal(operator, "tiny", OptionalLong.of(3_600_000));
         assertThat(coordinator.models().getFirst().getGoneAtMillis())
                 .isGreaterThan(time.unixMillis() + 3_000_000);
         assertThat(selectTicket("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
-        assertThat(accounts.cancelWithdrawal(operator, id).withdrawnAtMillis()).isZero();
+        assertThat(accounts.models().cancelWithdrawal(operator, id).withdrawnAtMillis()).isZero();
 
-        accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.empty());
+        accounts.models().scheduleWithdrawal(operator, "tiny", OptionalLong.empty());
         await().until(() -> a.assignment().getShardsCount() == 0);
-        assertThatThrownBy(
-                        () -> accounts.scheduleWithdrawal(operator, "tiny", OptionalLong.empty()))
+        assertThatThrownBy(() ->
+                        accounts.models()
+                                .scheduleWithdrawal(operator, "tiny", OptionalLong.empty()))
                 .isInstanceOf(AccountService.RefusedException.class)
                 .hasMessageContaining("No such model");
     }

@@ -2,19 +2,12 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.base.ApiKeyFormat;
 import coop.sahkar.coordinator.log.PoolBackup;
-import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.command.Command.AddKey;
 import coop.sahkar.coordinator.state.command.Command.ChangeAccount;
-import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.command.Command.RevokeKey;
-import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
-import coop.sahkar.coordinator.state.command.Command.SetContextLength;
-import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
-import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.Setting;
-import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
@@ -25,24 +18,20 @@ import coop.sahkar.governance.record.SegmentSource;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.Stream;
 
 /**
- * Executes administrative requests: creating and revoking API keys, changing the policy, scheduling
- * model withdrawals and setting draft models. Blocks on the replicated log, so never call it from
- * an event loop.
+ * Executes administrative requests: creating and revoking API keys, and changing the policy. Blocks
+ * on the replicated log, so never call it from an event loop.
  *
  * <p>Methods throw {@link RefusedException} for forbidden or invalid requests, and {@link
  * coop.sahkar.coordinator.state.command.LogUnavailableException} while the log cannot be written.
  */
 public final class AccountService extends AdminServiceBase {
-    private static final long MAX_NOTICE_MILLIS = 10L * 365 * 24 * 60 * 60 * 1_000;
 
     /** Anyone can become a guest, and each key is an entry in the replicated log. */
     public static final int MAX_GUEST_KEYS_PER_HOUR = 10;
@@ -50,6 +39,7 @@ public final class AccountService extends AdminServiceBase {
     private final AssemblyService assembly;
     private final MemberService members;
     private final ModerationService moderation;
+    private final ModelSettingsService models;
     private final AttemptLimiter guestKeys;
 
     /** The reason for a refusal. */
@@ -102,6 +92,7 @@ public final class AccountService extends AdminServiceBase {
         super(log, random, unixMillis);
         this.members = new MemberService(log, random, unixMillis);
         this.assembly = new AssemblyService(members);
+        this.models = new ModelSettingsService(log, random, unixMillis);
         this.moderation = new ModerationService(log, random, unixMillis);
         this.guestKeys =
                 new AttemptLimiter(
@@ -119,6 +110,11 @@ public final class AccountService extends AdminServiceBase {
     /** Returns the service for the notice, the lockdown, address blocks and reports. */
     public ModerationService moderation() {
         return moderation;
+    }
+
+    /** Returns the service for withdrawing models and changing their settings. */
+    public ModelSettingsService models() {
+        return models;
     }
 
     /** Returns the service for member votes and worker exclusion. */
@@ -329,90 +325,6 @@ public final class AccountService extends AdminServiceBase {
     }
 
     /**
-     * Schedules a model's withdrawal, which gives its users notice. The holder of a name takes the
-     * other versions with it, or the name would fall back to them.
-     *
-     * @param name the model's id or unambiguous name
-     * @param delayMillis the delay from now; empty for the policy's notice period
-     */
-    public ModelRecord scheduleWithdrawal(Caller caller, String name, OptionalLong delayMillis) {
-        ModelRecord model = resolveModel(name);
-        long now = unixMillis.getAsLong();
-        long noticeMillis = log.state().policy().withdrawalNoticeSeconds() * 1_000L;
-        long delay = Math.clamp(delayMillis.orElse(noticeMillis), 0, MAX_NOTICE_MILLIS);
-        boolean maySkipNotice = delayMillis.isEmpty() || delayMillis.getAsLong() < noticeMillis;
-        ModelRecord withdrawn = withdraw(caller, model, now, now + delay, maySkipNotice);
-        long deadline = now + Math.max(delay, noticeMillis);
-        for (ModelRecord other : log.state().models().values()) {
-            if (model.phase().hasName()
-                    && !other.phase().hasName()
-                    && other.manifest().name().equals(model.manifest().name())
-                    && (other.withdrawnAtMillis() == 0 || other.withdrawnAtMillis() > deadline)) {
-                long atMillis = other.phase().isIncomplete() ? now + noticeMillis : deadline;
-                var _ = withdraw(caller, other, now, atMillis, true);
-            }
-        }
-        return withdrawn;
-    }
-
-    private ModelRecord withdraw(
-            Caller caller, ModelRecord model, long now, long atMillis, boolean maySkipNotice) {
-        if (maySkipNotice && model.phase().isIncomplete() && !log.state().membersGovern()) {
-            // It has never served a request, so it has no users to notify.
-            act(caller, new WithdrawModel(model.id()));
-            return model.withWithdrawalAt(now);
-        }
-        return setWithdrawalTime(caller, model.id(), now, atMillis);
-    }
-
-    public ModelRecord cancelWithdrawal(Caller caller, String name) {
-        return setWithdrawalTime(caller, name, unixMillis.getAsLong(), 0);
-    }
-
-    /**
-     * Sets a model's draft model for speculative decoding.
-     *
-     * @param name the target model's id or unambiguous name
-     * @param draft the draft model's id or name; empty to remove it
-     * @return the updated target model
-     */
-    public ModelRecord setDraftModel(Caller caller, String name, String draft) {
-        ModelRecord model = resolveModel(name);
-        String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
-        act(caller, new SetDraftModel(model.id(), draftId));
-        return log.state().models().getOrDefault(model.id(), model.withDraftModel(draftId));
-    }
-
-    /**
-     * Sets a model's context length, and returns the model's id.
-     *
-     * @param tokens 0 for the policy's
-     */
-    public String setContextLength(Caller caller, String name, int tokens) {
-        String modelId = resolveModel(name).id();
-        act(caller, new SetContextLength(modelId, tokens));
-        return modelId;
-    }
-
-    /**
-     * Changes a model's request defaults, and returns the model's id.
-     *
-     * @param changes values by name; an empty one removes an operator's value
-     */
-    public String changeDefaults(Caller caller, String name, Map<String, String> changes) {
-        String modelId = resolveModel(name).id();
-        act(caller, new ChangeDefaults(modelId, DefaultsChange.normalize(changes)));
-        return modelId;
-    }
-
-    /** Pins a model or lets it be loaded on demand, and returns the model's id. */
-    public String setPinned(Caller caller, String name, boolean pinned) {
-        String modelId = resolveModel(name).id();
-        act(caller, new SetPinned(modelId, pinned));
-        return modelId;
-    }
-
-    /**
      * Throws unless the caller is an operator.
      *
      * @param action the action for the error message, such as {@code publishes a model}
@@ -423,28 +335,6 @@ public final class AccountService extends AdminServiceBase {
                     Reason.FORBIDDEN,
                     "Only an operator %s; %s.".formatted(action, caller.describe()));
         }
-    }
-
-    private ModelRecord setWithdrawalTime(
-            Caller caller, String name, long nowMillis, long withdrawAtMillis) {
-        ModelRecord model = resolveModel(name);
-        act(caller, new ScheduleWithdrawal(model.id(), nowMillis, withdrawAtMillis));
-        return log.state()
-                .models()
-                .getOrDefault(model.id(), model.withWithdrawalAt(withdrawAtMillis));
-    }
-
-    /** Resolves a model id or unambiguous name. */
-    private ModelRecord resolveModel(String name) {
-        List<ModelRecord> found = log.state().modelsNamed(name);
-        if (found.size() != 1) {
-            throw new RefusedException(
-                    Reason.INVALID,
-                    found.isEmpty()
-                            ? "No such model is published; 'sahkar models' lists them."
-                            : "Several models have this name; use the id of one.");
-        }
-        return found.getFirst();
     }
 
     /** Returns whether the caller may invite people and machines to the pool. */

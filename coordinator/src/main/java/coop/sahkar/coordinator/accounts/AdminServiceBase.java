@@ -28,6 +28,7 @@ public abstract sealed class AdminServiceBase
                 InvitationService,
                 MachineService,
                 MemberService,
+                ModelSettingsService,
                 ModerationService,
                 PeopleService,
                 ProfileService,

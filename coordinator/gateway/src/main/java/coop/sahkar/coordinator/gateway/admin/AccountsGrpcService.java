@@ -204,9 +204,11 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                             r.getStays()
                                     ? accessControl
                                             .accounts()
+                                            .models()
                                             .cancelWithdrawal(caller, r.getModel())
                                     : accessControl
                                             .accounts()
+                                            .models()
                                             .scheduleWithdrawal(caller, r.getModel(), delayMillis);
                     return GiveNoticeReply.newBuilder()
                             .setModelId(model.id())
@@ -223,6 +225,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                     ModelRecord model =
                             accessControl
                                     .accounts()
+                                    .models()
                                     .setDraftModel(caller, r.getModel(), r.getDraftModel());
                     return SetDraftModelReply.newBuilder()
                             .setModelId(model.id())
@@ -240,6 +243,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                     String modelId =
                             accessControl
                                     .accounts()
+                                    .models()
                                     .setContextLength(caller, r.getModel(), r.getTokens());
                     return SetContextLengthReply.newBuilder()
                             .setModelId(modelId)
@@ -256,6 +260,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                     String modelId =
                             accessControl
                                     .accounts()
+                                    .models()
                                     .changeDefaults(caller, r.getModel(), r.getChangesMap());
                     return ChangeDefaultsReply.newBuilder().setModelId(modelId).build();
                 });
@@ -270,6 +275,7 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
                                 .setModelId(
                                         accessControl
                                                 .accounts()
+                                                .models()
                                                 .setPinned(caller, r.getModel(), r.getPinned()))
                                 .build());
     }

@@ -181,11 +181,12 @@ public final class OperatorRoutes {
                         ? OptionalLong.of(seconds.getAsLong() * 1_000)
                         : OptionalLong.empty();
         return withdrawalResponse(
-                accounts.scheduleWithdrawal(request.caller(), request.pathParam("id"), millis));
+                accounts.models()
+                        .scheduleWithdrawal(request.caller(), request.pathParam("id"), millis));
     }
 
     private HttpResponse pin(AdminRequest request, boolean pinned) {
-        String id = accounts.setPinned(request.caller(), request.pathParam("id"), pinned);
+        String id = accounts.models().setPinned(request.caller(), request.pathParam("id"), pinned);
         return Json.reply(new Pin(id, pinned));
     }
 
@@ -210,7 +211,9 @@ public final class OperatorRoutes {
     }
 
     private HttpResponse changeDefaults(AdminRequest request, Map<String, String> changes) {
-        String id = accounts.changeDefaults(request.caller(), request.pathParam("id"), changes);
+        String id =
+                accounts.models()
+                        .changeDefaults(request.caller(), request.pathParam("id"), changes);
         Optional<Map<String, Object>> values =
                 poolStatus.get().getModelsList().stream()
                         .filter(model -> model.getModelId().equals(id))
@@ -222,7 +225,7 @@ public final class OperatorRoutes {
 
     private HttpResponse cancelWithdrawal(AdminRequest request) {
         return withdrawalResponse(
-                accounts.cancelWithdrawal(request.caller(), request.pathParam("id")));
+                accounts.models().cancelWithdrawal(request.caller(), request.pathParam("id")));
     }
 
     private static HttpResponse withdrawalResponse(ModelRecord model) {
