@@ -11,6 +11,39 @@ import java.time.Duration;
  * @param appliedAtMillis the Unix time of that application; 0 if there is none
  */
 public record DonorProfile(String publicName, String application, long appliedAtMillis) {
+    /**
+     * What a holder sets with a POST and removes with a DELETE. Routes, access and the command
+     * follow from a row.
+     */
+    public enum Field {
+        PUBLIC_NAME("public-name", "name", false),
+        APPLICATION("application", "text", true);
+
+        private final String slug;
+        private final String parameter;
+        private final boolean dated;
+
+        Field(String slug, String parameter, boolean dated) {
+            this.slug = slug;
+            this.parameter = parameter;
+            this.dated = dated;
+        }
+
+        public String path() {
+            return "/v1/account/" + slug;
+        }
+
+        /** The name of its text in the request's body. */
+        public String parameter() {
+            return parameter;
+        }
+
+        /** True if it is set by its time, so that its text may be empty. */
+        public boolean isDated() {
+            return dated;
+        }
+    }
+
     public static final DonorProfile NONE = new DonorProfile("", "", 0);
 
     public static final int MAX_PUBLIC_NAME_CHARS = 40;

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.governance.DonorProfile.Field;
 import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 
@@ -23,27 +24,23 @@ public final class ProfileService extends AdminServiceBase {
                         time::monotonicMillis);
     }
 
-    /** Sets the caller's public name; a blank one removes it. */
-    public void setPublicName(Caller caller, String name) {
+    /**
+     * Sets or replaces a field of the caller's profile. A blank text removes one that is not dated.
+     */
+    public void set(Caller caller, Field field, String text) {
         change(
                 caller,
-                new Command.SetPublicName(caller.account(), ModerationService.oneLine(name)));
+                field,
+                ModerationService.oneLine(text),
+                field.isDated() ? unixMillis.getAsLong() : 0);
     }
 
-    /** Files the caller's application, or replaces it. */
-    public void apply(Caller caller, String text) {
-        change(
-                caller,
-                new Command.SetApplication(
-                        caller.account(), ModerationService.oneLine(text), unixMillis.getAsLong()));
+    public void remove(Caller caller, Field field) {
+        change(caller, field, "", 0);
     }
 
-    public void withdrawApplication(Caller caller) {
-        change(caller, new Command.SetApplication(caller.account(), "", 0));
-    }
-
-    private void change(Caller caller, Command command) {
+    private void change(Caller caller, Field field, String text, long atMillis) {
         changes.acquire(caller.account());
-        act(caller, command);
+        act(caller, new Command.SetProfileField(caller.account(), field, text, atMillis));
     }
 }

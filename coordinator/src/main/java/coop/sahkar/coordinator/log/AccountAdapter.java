@@ -10,7 +10,6 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
-import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.GuestDetails;
 import coop.sahkar.governance.GuestPolicy;
 import coop.sahkar.governance.Invitation;
@@ -44,7 +43,7 @@ final class AccountAdapter {
     private AccountAdapter() {}
 
     static AccountEntry write(Account a) {
-        return AccountEntry.newBuilder()
+        return ProfileAdapter.write(a.profile(), AccountEntry.newBuilder())
                 .setId(a.id())
                 .setName(a.name())
                 .setRole(write(a.role()))
@@ -57,9 +56,6 @@ final class AccountAdapter {
                 .setNetworkHash(a.guest().networkHash())
                 .setRecoveryHash(a.guest().recoveryHash())
                 .setActiveDay(a.guest().activeDay())
-                .setPublicName(a.profile().publicName())
-                .setApplication(a.profile().application())
-                .setAppliedAtMillis(a.profile().appliedAtMillis())
                 .build();
     }
 
@@ -78,7 +74,7 @@ final class AccountAdapter {
                         a.getNetworkHash(),
                         a.getRecoveryHash(),
                         a.getActiveDay()),
-                new DonorProfile(a.getPublicName(), a.getApplication(), a.getAppliedAtMillis()));
+                ProfileAdapter.read(a));
     }
 
     static int write(Role role) {

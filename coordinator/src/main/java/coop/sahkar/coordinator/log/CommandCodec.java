@@ -106,6 +106,7 @@ public final class CommandCodec {
             case RevokeInvitation c -> entry.setRevokeInvitation(c.id());
             case SignUp c -> entry.setSignUp(InvitationAdapter.write(c));
             case Command.OfModeration c -> ModerationAdapter.write(c, entry);
+            case Command.SetProfileField c -> ProfileAdapter.write(c, entry);
             case AddKey c -> entry.setAddApiKey(AccountAdapter.write(c.key()));
             case RevokeKey c -> entry.setRevokeApiKey(AccountAdapter.write(c));
             case RecordDayUsage c -> entry.setNoteDayUsage(AccountAdapter.write(c.usage()));
@@ -198,7 +199,8 @@ public final class CommandCodec {
             case COMMAND_NOT_SET ->
                     throw new LogFormatException(
                             "a log entry holds no command known here: start a newer release");
-            default -> ModerationAdapter.command(entry);
+            default ->
+                    ProfileAdapter.command(entry).orElseGet(() -> ModerationAdapter.command(entry));
         };
     }
 }

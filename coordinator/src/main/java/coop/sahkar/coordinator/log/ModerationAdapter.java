@@ -8,7 +8,6 @@ import coop.sahkar.governance.Moderation.AddressBlock;
 import coop.sahkar.governance.Moderation.Lockdown;
 import coop.sahkar.governance.Moderation.Report;
 import coop.sahkar.proto.v1.AddressBlockEntry;
-import coop.sahkar.proto.v1.ApplicationEntry;
 import coop.sahkar.proto.v1.GuestRecoveryEntry;
 import coop.sahkar.proto.v1.LockdownEntry;
 import coop.sahkar.proto.v1.LogEntry;
@@ -35,14 +34,6 @@ final class ModerationAdapter {
             case Command.SetNotice c -> entry.setSetNotice(c.text());
             case Command.SetLockdown c -> entry.setSetLockdown(write(c.lockdown()));
             case Command.ReportResponse c -> entry.setReportResponse(write(c.report()));
-            case Command.SetPublicName c ->
-                    entry.setSetPublicName(EntryAdapter.write(c.accountId(), c.name()));
-            case Command.SetApplication c ->
-                    entry.setSetApplication(
-                            ApplicationEntry.newBuilder()
-                                    .setAccountId(c.accountId())
-                                    .setText(c.text())
-                                    .setAtMillis(c.atMillis()));
         }
     }
 
@@ -56,19 +47,11 @@ final class ModerationAdapter {
             case SET_NOTICE -> new Command.SetNotice(entry.getSetNotice());
             case SET_LOCKDOWN -> new Command.SetLockdown(read(entry.getSetLockdown()));
             case REPORT_RESPONSE -> new Command.ReportResponse(read(entry.getReportResponse()));
-            case SET_PUBLIC_NAME ->
-                    new Command.SetPublicName(
-                            entry.getSetPublicName().getName(), entry.getSetPublicName().getText());
-            case SET_APPLICATION -> read(entry.getSetApplication());
+
             default ->
                     throw new IllegalStateException(
                             "not a command of moderation: " + entry.getCommandCase());
         };
-    }
-
-    private static Command.SetApplication read(ApplicationEntry entry) {
-        return new Command.SetApplication(
-                entry.getAccountId(), entry.getText(), entry.getAtMillis());
     }
 
     static ModerationEntry write(Moderation moderation) {

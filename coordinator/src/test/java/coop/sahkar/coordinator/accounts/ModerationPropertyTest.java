@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.DonorProfile.Field;
 import coop.sahkar.governance.Moderation;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
@@ -24,6 +25,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** Applies seeded commands on people, valid or not, through the log's format. */
@@ -54,7 +56,13 @@ class ModerationPropertyTest extends OpenPoolFixture {
             time.advance(Duration.ofDays(random.nextInt(3)));
         }
         assertThat(accepted)
-                .containsExactlyInAnyOrder(Command.OfModeration.class.getPermittedSubclasses());
+                .containsExactlyInAnyOrderElementsOf(
+                        Stream.concat(
+                                        Stream.of(
+                                                Command.OfModeration.class
+                                                        .getPermittedSubclasses()),
+                                        Stream.of(Command.SetProfileField.class))
+                                .toList());
         assertThat(SnapshotCodec.read(new ByteArrayInputStream(SnapshotCodec.write(log.state()))))
                 .isEqualTo(log.state());
     }
@@ -84,9 +92,10 @@ class ModerationPropertyTest extends OpenPoolFixture {
                         hash, 24, "192.0.2.0/24", text, now, now + Duration.ofDays(50).toMillis());
         Account account = anyAccount();
         return switch (random.nextInt(12)) {
-            case 10 -> new Command.SetPublicName(account.id(), text);
+            case 10 -> new Command.SetProfileField(account.id(), Field.PUBLIC_NAME, text, 0);
             case 11 ->
-                    new Command.SetApplication(account.id(), text, random.nextBoolean() ? now : 0);
+                    new Command.SetProfileField(
+                            account.id(), Field.APPLICATION, text, random.nextBoolean() ? now : 0);
             case 0 -> new Command.ExpireGuests(now);
             case 1 ->
                     new Command.RecoverGuest(

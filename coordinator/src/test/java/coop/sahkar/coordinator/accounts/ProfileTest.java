@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import coop.sahkar.coordinator.state.command.Command.ManageAccounts.Kind;
 import coop.sahkar.coordinator.state.rules.VoteRules;
 import coop.sahkar.governance.DonorProfile;
+import coop.sahkar.governance.DonorProfile.Field;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -17,17 +18,17 @@ class ProfileTest extends OpenPoolFixture {
     @Test
     void aPublicNameIsOptionalUniqueAndNeverRecorded() {
         Caller asha = caller(member("asha"));
-        profiles.setPublicName(lina, "  The   \u0905 attic ");
+        profiles.set(lina, Field.PUBLIC_NAME, "  The   \u0905 attic ");
         assertThat(account("lina").publicName()).isEqualTo("The \u0905 attic");
         for (String refused : List.of("LINA", "the \u0905 ATTIC", "x".repeat(41), "a\u202Eb")) {
-            assertThatThrownBy(() -> profiles.setPublicName(asha, refused))
+            assertThatThrownBy(() -> profiles.set(asha, Field.PUBLIC_NAME, refused))
                     .isInstanceOf(AccountService.RefusedException.class);
         }
 
         manage(Kind.SUSPEND, "lina");
         assertThat(account("lina").publicName()).isEmpty();
         manage(Kind.REINSTATE, "lina");
-        profiles.setPublicName(lina, " ");
+        profiles.set(lina, Field.PUBLIC_NAME, " ");
 
         assertThat(account("lina").profile()).isEqualTo(DonorProfile.NONE);
         assertThat(record()).noneMatch(entry -> entry.contains("attic"));
@@ -35,30 +36,31 @@ class ProfileTest extends OpenPoolFixture {
 
     @Test
     void aGuestWhoLendsAppliesAndAdmissionGivesTheVote() {
-        assertThatThrownBy(() -> profiles.apply(lina, "Hello"))
+        assertThatThrownBy(() -> profiles.set(lina, Field.APPLICATION, "Hello"))
                 .hasMessageContaining("lends a machine");
         lend("lina", "lina-pc");
-        profiles.apply(lina, "Hello");
+        profiles.set(lina, Field.APPLICATION, "Hello");
         long now = time.unixMillis();
         assertThat(account("lina").isApplicant(now)).isTrue();
         assertThat(account("lina").isApplicant(now + DonorProfile.APPLICATION_LIFETIME.toMillis()))
                 .isFalse();
-        profiles.withdrawApplication(lina);
+        profiles.remove(lina, Field.APPLICATION);
         assertThat(account("lina").isApplicant(now)).isFalse();
-        profiles.apply(lina, "Hello again");
+        profiles.set(lina, Field.APPLICATION, "Hello again");
 
         manage(Kind.ADMIT, "lina");
 
         assertThat(VoteRules.members(log.state())).contains(lina.account());
         assertThat(account("lina").profile()).isEqualTo(DonorProfile.NONE);
-        assertThatThrownBy(() -> profiles.apply(lina, "")).hasMessageContaining("only a guest");
+        assertThatThrownBy(() -> profiles.set(lina, Field.APPLICATION, ""))
+                .hasMessageContaining("only a guest");
     }
 
     @Test
     void anAccountCannotFillTheLogWithChanges() {
         assertThatThrownBy(() ->
                         IntStream.range(0, 100)
-                                .forEach(i -> profiles.setPublicName(lina, "name " + i)))
+                                .forEach(i -> profiles.set(lina, Field.PUBLIC_NAME, "name " + i)))
                 .isInstanceOf(AttemptLimiter.LimitedException.class);
     }
 }

@@ -13,6 +13,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.DailyUsage;
+import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Policy;
@@ -362,15 +363,14 @@ public sealed interface Command {
     /** Adds a user's report of a response. */
     record ReportResponse(Moderation.Report report) implements OfModeration {}
 
-    /** Sets an account's public name; an empty one removes it. From feature level 24. */
-    record SetPublicName(String accountId, String name) implements OfModeration {}
-
     /**
-     * Files a guest's application for membership. From feature level 24.
+     * Sets a field of an account's profile, or removes it for an empty text and no time. From
+     * feature level 24.
      *
-     * @param atMillis Unix time; 0 withdraws the application
+     * @param atMillis the Unix time of a dated field; otherwise 0
      */
-    record SetApplication(String accountId, String text, long atMillis) implements OfModeration {}
+    record SetProfileField(String accountId, DonorProfile.Field field, String text, long atMillis)
+            implements Command {}
 
     /** Adds an API key. */
     record AddKey(ApiKey key) implements Command {}

@@ -105,6 +105,7 @@ final class ActionRecorder {
             case Command.RaiseLevel raise -> levelRaised(raise);
             // Recovering an API key may displace an operator key that another account issued.
             case Command.SubmitStatement _ -> recordsAll() ? operators(after) : after;
+            case Command.SetProfileField _ -> after; // so that its author can take it back
             case Command.NameDevice _ -> after; // A device's name is private to its owner.
             // Their own rules write the entries.
             case Command.OpenProposal _,

@@ -34,8 +34,6 @@ record ModerationRecorder(PoolState before, PoolState after, Actor actor) {
                             : action(Action.END_LOCKDOWN, "").appendTo(after);
             // Unrecorded: a guest's own keys are private, and so is who has reported whom.
             case Command.RecoverGuest _, Command.ReportResponse _ -> after;
-            // Unrecorded, so that their authors can take them back.
-            case Command.SetPublicName _, Command.SetApplication _ -> after;
         };
     }
 

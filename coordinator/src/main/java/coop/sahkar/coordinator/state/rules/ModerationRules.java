@@ -61,8 +61,6 @@ public final class ModerationRules {
                                     : RuleResult.accept(state))
                             .then(next -> with(next, moderation.withLockdown(lockdown)));
             case Command.ReportResponse(var report) -> report(state, report);
-            case Command.SetPublicName set -> ProfileRules.setPublicName(state, set);
-            case Command.SetApplication set -> ProfileRules.setApplication(state, set);
         };
     }
 

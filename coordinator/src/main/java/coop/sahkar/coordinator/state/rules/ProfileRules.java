@@ -16,10 +16,23 @@ import java.util.function.UnaryOperator;
  * Transition}.
  */
 final class ProfileRules {
+    private static final String NOT_SUPPORTED =
+            "not every coordinator of the pool supports this yet";
+
     private ProfileRules() {}
 
-    static RuleResult setPublicName(PoolState state, Command.SetPublicName command) {
-        String name = command.name();
+    static RuleResult set(PoolState state, Command.SetProfileField command) {
+        if (!state.cluster().managesGuests()) {
+            return refuse(state, NOT_SUPPORTED);
+        }
+        return switch (command.field()) {
+            case PUBLIC_NAME -> setPublicName(state, command);
+            case APPLICATION -> setApplication(state, command);
+        };
+    }
+
+    private static RuleResult setPublicName(PoolState state, Command.SetProfileField command) {
+        String name = command.text();
         if (!PoolProfile.isOneLine(name, DonorProfile.MAX_PUBLIC_NAME_CHARS)) {
             return refuse(
                     state,
@@ -37,7 +50,7 @@ final class ProfileRules {
         return update(state, command.accountId(), profile -> profile.withPublicName(name));
     }
 
-    static RuleResult setApplication(PoolState state, Command.SetApplication command) {
+    private static RuleResult setApplication(PoolState state, Command.SetProfileField command) {
         String id = command.accountId();
         if (command.atMillis() == 0) {
             return update(state, id, profile -> profile.withApplication("", 0));
@@ -68,7 +81,7 @@ final class ProfileRules {
             PoolState state, String accountId, UnaryOperator<DonorProfile> change) {
         Account account = state.accounts().accounts().get(accountId);
         if (state.cluster().level() < FeatureLevel.DONORS) {
-            return refuse(state, "not every coordinator of the pool supports this yet");
+            return refuse(state, NOT_SUPPORTED);
         }
         if (account == null) {
             return refuse(state, "this account no longer exists");

@@ -215,6 +215,7 @@ public final class Transition {
             case RevokeInvitation revoke -> SignupRules.revoke(state, revoke.id());
             case SignUp signUp -> SignupRules.signUp(state, signUp);
             case Command.OfModeration moderation -> ModerationRules.apply(state, moderation);
+            case Command.SetProfileField set -> ProfileRules.set(state, set);
             case AddKey add -> AccountRules.addKey(state, add.key());
             case RevokeKey revokeKey ->
                     AccountRules.revokeKey(state, revokeKey.keyId(), revokeKey.atMillis());

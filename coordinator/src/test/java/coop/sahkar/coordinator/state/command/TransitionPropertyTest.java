@@ -146,7 +146,7 @@ public class TransitionPropertyTest {
         assertThat(Command.class.getPermittedSubclasses())
                 .filteredOn(type -> !accepted.contains(type))
                 .as("ModerationPropertyTest has those")
-                .containsExactly(Command.OfModeration.class);
+                .containsExactly(Command.OfModeration.class, Command.SetProfileField.class);
     }
 
     /** Returns random commands, encoded as log entries. */

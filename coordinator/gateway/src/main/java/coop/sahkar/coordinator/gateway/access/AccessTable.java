@@ -35,6 +35,7 @@ import static coop.sahkar.coordinator.gateway.access.VisitorView.NAMES_OR_OWN;
 
 import com.linecorp.armeria.common.HttpMethod;
 import coop.sahkar.coordinator.gateway.http.ApiPaths;
+import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.CaKeyGrpc;
 import coop.sahkar.proto.v1.ClusterGrpc;
@@ -70,6 +71,11 @@ import java.util.stream.Stream;
  * services. An operation has a row per transport only where the released rules differ.
  */
 public final class AccessTable {
+    private static final String[] PROFILE_PATHS =
+            Stream.of(DonorProfile.Field.values())
+                    .map(DonorProfile.Field::path)
+                    .toArray(String[]::new);
+
     /** Rows that the documentation lists under one heading. */
     public record Section(String title, List<Operation> operations) {}
 
@@ -198,8 +204,8 @@ public final class AccessTable {
                             .delete("/v1/account"),
                     row("Set a public name, apply for membership", ACCOUNT_HOLDER)
                             .at(PREFER_LEADER)
-                            .post("/v1/account/public-name", "/v1/account/application")
-                            .delete("/v1/account/public-name", "/v1/account/application"),
+                            .post(PROFILE_PATHS)
+                            .delete(PROFILE_PATHS),
                     row("List own keys and machines", PERSON)
                             .get(
                                     "/v1/account/keys",

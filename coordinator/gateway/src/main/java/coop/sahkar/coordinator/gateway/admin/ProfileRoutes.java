@@ -10,11 +10,12 @@ import coop.sahkar.coordinator.gateway.core.InvalidRequestException;
 import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.coordinator.gateway.core.JsonFields;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.DonorProfile.Field;
 import coop.sahkar.governance.reply.Profile;
+import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.function.Consumer;
 
-/** The HTTP endpoints for the caller's public name and application for membership. */
+/** The HTTP endpoints for the fields of the caller's profile, such as the public name. */
 public final class ProfileRoutes {
     private final GatewayPool pool;
     private final ProfileService profiles;
@@ -26,39 +27,37 @@ public final class ProfileRoutes {
 
     /** Returns the services by path. */
     public Map<String, HttpService> services() {
-        return Map.of(
-                "/v1/account/public-name",
-                endpoint(
-                        request -> profiles.setPublicName(request.caller(), requiredName(request)),
-                        request -> profiles.setPublicName(request.caller(), "")),
-                "/v1/account/application",
-                endpoint(
-                        request ->
-                                profiles.apply(
-                                        request.caller(), request.optionalBody().text("text", "")),
-                        request -> profiles.withdrawApplication(request.caller())));
-    }
-
-    private static String requiredName(AdminRequest request) {
-        JsonFields body = request.body();
-        if (!body.has("name")) {
-            throw new InvalidRequestException(
-                    "name", "name is missing; DELETE removes the public name.");
+        Map<String, HttpService> services = new LinkedHashMap<>();
+        for (Field field : Field.values()) {
+            services.put(
+                    field.path(),
+                    new AdminEndpoint(
+                            Map.of(
+                                    HttpMethod.POST,
+                                    request -> set(request, field),
+                                    HttpMethod.DELETE,
+                                    request -> remove(request, field))));
         }
-        return body.text("name", "");
+        return services;
     }
 
-    private HttpService endpoint(Consumer<AdminRequest> post, Consumer<AdminRequest> delete) {
-        return new AdminEndpoint(
-                Map.of(
-                        HttpMethod.POST,
-                        request -> change(request, post),
-                        HttpMethod.DELETE,
-                        request -> change(request, delete)));
+    private HttpResponse set(AdminRequest request, Field field) {
+        JsonFields body = request.optionalBody();
+        if (!field.isDated() && !body.has(field.parameter())) {
+            throw new InvalidRequestException(
+                    field.parameter(),
+                    "%s is missing; DELETE removes it.".formatted(field.parameter()));
+        }
+        profiles.set(request.caller(), field, body.text(field.parameter(), ""));
+        return profile(request);
     }
 
-    private HttpResponse change(AdminRequest request, Consumer<AdminRequest> change) {
-        change.accept(request);
+    private HttpResponse remove(AdminRequest request, Field field) {
+        profiles.remove(request.caller(), field);
+        return profile(request);
+    }
+
+    private HttpResponse profile(AdminRequest request) {
         Account account =
                 pool.accessControl()
                         .accounts()

@@ -19,6 +19,7 @@ import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.deploy.terminal.TerminalText;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.DonorProfile.Field;
 import coop.sahkar.governance.reply.AccountReplies.OwnAccount;
 import coop.sahkar.governance.reply.MemberReplies.Applicant;
 import coop.sahkar.governance.reply.MemberReplies.DeviceInfo;
@@ -81,8 +82,6 @@ import picocli.CommandLine.Parameters;
             "Next step: 'sahkar vote' lists the proposals."
         })
 public final class MemberCommand extends Subcommand {
-    private static final String PUBLIC_NAME = "/v1/account/public-name";
-    private static final String APPLICATION = "/v1/account/application";
     private static final List<Action> WITH_ARGUMENTS =
             List.of(
                     Action.ADD_DEVICE,
@@ -215,19 +214,9 @@ public final class MemberCommand extends Subcommand {
             case REPLACE -> sendKey(DeviceKey.loadOrCreate(keyFile()), true);
             case CANCEL_REPLACEMENT -> sign(new Statement.CancelReplacement());
             case CLAIM -> claim();
-            case PUBLIC_NAME -> publicName(String.join(" ", arguments));
-            case APPLY ->
-                    print(
-                            member.http()
-                                    .post(
-                                            APPLICATION,
-                                            Map.of("text", String.join(" ", arguments)),
-                                            Profile.class),
-                            OwnProfile::application);
-            case CANCEL_APPLICATION ->
-                    print(
-                            member.http().delete(APPLICATION, Profile.class),
-                            OwnProfile::application);
+            case PUBLIC_NAME -> showOrSet(Field.PUBLIC_NAME, OwnProfile::publicName);
+            case APPLY -> print(set(Field.APPLICATION), OwnProfile::application);
+            case CANCEL_APPLICATION -> print(remove(Field.APPLICATION), OwnProfile::application);
             case DELETE_ACCOUNT ->
                     throw new CommandFailure(
                             ExitCode.FAILED,
@@ -236,22 +225,30 @@ public final class MemberCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** Sets the public name, or removes it for {@code off}; an empty one changes nothing. */
-    private void publicName(String name) {
-        PoolHttp pool = member.http();
-        if (name.isBlank()) {
-            OwnAccount account = pool.get("/v1/account", OwnAccount.class);
+    /** Sets a field, or removes it for {@code off}; without an argument it only shows the field. */
+    private void showOrSet(Field field, Function<Profile, String> text) {
+        String value = String.join(" ", arguments).strip();
+        if (value.isEmpty()) {
+            OwnAccount account = member.http().get("/v1/account", OwnAccount.class);
             output.print(
                     out(),
                     () -> account,
-                    () -> OwnProfile.publicName(Objects.requireNonNull(account.profile())));
+                    () -> text.apply(Objects.requireNonNull(account.profile())));
         } else {
-            print(
-                    name.strip().equalsIgnoreCase("off")
-                            ? pool.delete(PUBLIC_NAME, Profile.class)
-                            : pool.post(PUBLIC_NAME, Map.of("name", name), Profile.class),
-                    OwnProfile::publicName);
+            print(value.equalsIgnoreCase("off") ? remove(field) : set(field), text);
         }
+    }
+
+    private Profile set(Field field) {
+        return member.http()
+                .post(
+                        field.path(),
+                        Map.of(field.parameter(), String.join(" ", arguments)),
+                        Profile.class);
+    }
+
+    private Profile remove(Field field) {
+        return member.http().delete(field.path(), Profile.class);
     }
 
     private void print(Profile profile, Function<Profile, String> text) {
