@@ -39,30 +39,6 @@ public record Completion(
         tried = List.copyOf(tried);
     }
 
-    /** Creates a completion without reasoning. */
-    public Completion(
-            String text,
-            FinishReason finishReason,
-            Usage usage,
-            Timings timings,
-            Answering answering,
-            List<ToolCall> toolCalls,
-            List<Part> parts,
-            List<Tried> tried) {
-        this(
-                text,
-                finishReason,
-                usage,
-                timings,
-                answering,
-                toolCalls,
-                parts,
-                tried,
-                "",
-                text,
-                List.of());
-    }
-
     /** Why generation ended. */
     public enum FinishReason {
         /** The model produced an end-of-generation token or a stop sequence. */

@@ -102,87 +102,6 @@ public record GenerationOptions(
         }
     }
 
-    /** Creates options that leave tool calls and reasoning to the model. */
-    public GenerationOptions(
-            int maxTokens,
-            List<String> stop,
-            Optional<Duration> timeout,
-            float temperature,
-            int topK,
-            float topP,
-            float minP,
-            float typicalP,
-            float repetitionPenalty,
-            float frequencyPenalty,
-            float presencePenalty,
-            int penaltyWindow,
-            Map<Integer, Float> logitBias,
-            OptionalLong seed,
-            String prediction,
-            boolean drafts,
-            List<String> servedBy) {
-        this(
-                maxTokens,
-                stop,
-                timeout,
-                temperature,
-                topK,
-                topP,
-                minP,
-                typicalP,
-                repetitionPenalty,
-                frequencyPenalty,
-                presencePenalty,
-                penaltyWindow,
-                logitBias,
-                seed,
-                prediction,
-                drafts,
-                servedBy,
-                ToolChoice.AUTO,
-                "",
-                OptionalInt.empty(),
-                ExtendedOptions.NONE);
-    }
-
-    /** Creates options without a {@code servedBy} list. */
-    public GenerationOptions(
-            int maxTokens,
-            List<String> stop,
-            Optional<Duration> timeout,
-            float temperature,
-            int topK,
-            float topP,
-            float minP,
-            float typicalP,
-            float repetitionPenalty,
-            float frequencyPenalty,
-            float presencePenalty,
-            int penaltyWindow,
-            Map<Integer, Float> logitBias,
-            OptionalLong seed,
-            String prediction,
-            boolean drafts) {
-        this(
-                maxTokens,
-                stop,
-                timeout,
-                temperature,
-                topK,
-                topP,
-                minP,
-                typicalP,
-                repetitionPenalty,
-                frequencyPenalty,
-                presencePenalty,
-                penaltyWindow,
-                logitBias,
-                seed,
-                prediction,
-                drafts,
-                List.of());
-    }
-
     public static Builder builder() {
         return new Builder();
     }
@@ -392,7 +311,7 @@ public record GenerationOptions(
 
         /**
          * Restricts the request to the workers of these accounts. It fails rather than use another
-         * worker, an older coordinator or an HTTP provider. The coordinator still sees the text.
+         * worker or an HTTP provider. The coordinator still sees the text.
          *
          * @throws IllegalArgumentException if no account is named, or a name is blank
          */

@@ -184,8 +184,7 @@ public final class InferenceClient implements AutoCloseable {
 
     /**
      * Returns whether each of the pool's models reasons, by {@link ModelInfo#id}. The pool learns
-     * that when a model is first loaded. Before that, and in a pool that is too old to tell, it is
-     * {@link ReasoningSupport#NONE}.
+     * that when a model is first loaded. Before that it is {@link ReasoningSupport#NONE}.
      *
      * @throws InferenceException if no coordinator responds
      * @throws IllegalStateException if none of the client's providers is a pool

@@ -41,36 +41,4 @@ public record ModelInfo(
     public ModelInfo {
         missing = List.copyOf(missing);
     }
-
-    /** Describes a model that reads text only. */
-    public ModelInfo(
-            String id,
-            String name,
-            String architecture,
-            String quantization,
-            long fileBytes,
-            int blockCount,
-            int contextLength,
-            boolean ready,
-            List<Span> missing,
-            String explanation,
-            Instant publishedAt,
-            Optional<Instant> withdrawnAt,
-            Optional<String> draftModel) {
-        this(
-                id,
-                name,
-                architecture,
-                quantization,
-                fileBytes,
-                blockCount,
-                contextLength,
-                ready,
-                missing,
-                explanation,
-                publishedAt,
-                withdrawnAt,
-                draftModel,
-                false);
-    }
 }

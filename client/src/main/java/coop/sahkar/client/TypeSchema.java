@@ -72,7 +72,7 @@ final class TypeSchema {
     /** Stops a type that contains itself without an object in between. */
     private static final int MAX_DEPTH = 64;
 
-    /** Later ranges are shared: coordinators before 0.3.0 make a large grammar rule for each. */
+    /** Later ranges are shared, which keeps a schema with many numbers short. */
     private static final int MAX_INLINE_RANGES = 3;
 
     /** The discriminator of a subtype. */

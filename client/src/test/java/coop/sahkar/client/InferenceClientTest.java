@@ -57,14 +57,9 @@ class InferenceClientTest {
         }
     }
 
-    /** The fake pool, like an older coordinator, would ignore the images. */
-    @ParameterizedTest
-    @CsvSource({
-        "'data:image/png;base64,AAAA', too old",
-        "https://images.invalid/a.png, does not fetch"
-    })
-    void imagesThatThePoolCannotTakeGoToAFallbackOrFail(String url, String reason)
-            throws IOException {
+    @Test
+    void imagesThatThePoolCannotTakeGoToAFallbackOrFail() throws IOException {
+        String url = "https://images.invalid/a.png";
         InferenceRequest request =
                 InferenceRequest.chat("tiny", List.of(ChatMessage.user("What?", List.of(url))));
         try (FakePool pool = FakePool.streaming("blind");
@@ -88,7 +83,7 @@ class InferenceClientTest {
                                 .build()) {
             assertThatThrownBy(() -> alone.complete(request))
                     .isInstanceOf(InferenceException.InvalidRequest.class)
-                    .hasMessageContaining(reason);
+                    .hasMessageContaining("does not fetch");
             assertThatThrownBy(() -> alone.countTokens(request))
                     .isInstanceOf(InferenceException.class);
             assertThat(withFallback.complete(request).text()).isEqualTo("seen");

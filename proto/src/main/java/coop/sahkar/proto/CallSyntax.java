@@ -48,10 +48,7 @@ public enum CallSyntax {
     /** The gateway's rule for the rest of a call after <code>{"name"</code>. */
     public static final String REST = "call-rest";
 
-    /**
-     * The gateway's rule for a call's members in any order, with the closing brace. Older gateways
-     * define neither this rule nor {@link #ARGUMENTS_FIRST}.
-     */
+    /** The gateway's rule for a call's members in any order, with the closing brace. */
     public static final String MEMBERS = "call-members";
 
     /** The gateway's rule for what follows the key of arguments that precede the name. */

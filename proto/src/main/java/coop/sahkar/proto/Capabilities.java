@@ -31,6 +31,9 @@ public final class Capabilities {
                     "reasoning_budget",
                     "reasoning_phase");
 
+    /** The one of those names that no earlier worker has, and so the only one that is checked. */
+    private static final String SINCE_BASELINE = "reasoning_phase";
+
     /** A head of 0.4.0 ignores or refuses these features unless its ticket names them. */
     private static final List<String> BASELINE_IN_TICKETS =
             List.of("extended_limits", "reasoning_budget", "reasoning_phase");
@@ -73,7 +76,7 @@ public final class Capabilities {
 
     /** Refuses a worker from before 0.4.0, which has the same protocol version. */
     public static Optional<Problem> checkBaseline(WorkerHello hello, String peerName) {
-        return hello.getCapabilitiesList().containsAll(BASELINE)
+        return hello.getCapabilitiesList().contains(SINCE_BASELINE)
                 ? Optional.empty()
                 : Optional.of(
                         Problem.of(

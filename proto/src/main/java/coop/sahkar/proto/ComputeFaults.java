@@ -4,16 +4,17 @@ package coop.sahkar.proto;
  * Marks problems in which a reachable worker could not compute the model: non-finite hidden states
  * or logits, or a batch that llama.cpp rejected. Waiting does not help, but another worker may.
  *
- * <p>The marker is the problem's field and not a new kind, because older heads forward the field
- * unchanged and older gateways keep their handling of the kind.
+ * <p>The marker is the problem's field, so the kind still says whether another route may help.
  */
 @Internal
 public final class ComputeFaults {
     private static final String FIELD = "model";
 
-    // Releases without the marker report non-finite values with these fixed phrases.
-    private static final String LEGACY_HIDDEN_STATES = "hidden states that are no numbers";
-    private static final String LEGACY_LOGITS = "is not a number; its weights";
+    /**
+     * A tail reports NaN logits as a sampler's failure, which only this phrase tells from the
+     * others.
+     */
+    public static final String NAN_LOGITS = "is not a number; its weights";
 
     private ComputeFaults() {}
 
@@ -27,7 +28,7 @@ public final class ComputeFaults {
         return new Problem(Problem.Kind.INTERNAL, message, FIELD, 0);
     }
 
-    /** A compute fault in a peer's frame. Its kind makes older gateways try another route. */
+    /** A compute fault in a peer's frame. Its kind makes the gateway try another route. */
     public static Problem inFrame(String message) {
         return new Problem(Problem.Kind.PROTOCOL, message, FIELD, 0);
     }
@@ -35,8 +36,6 @@ public final class ComputeFaults {
     /** Whether the problem is a compute fault. */
     public static boolean matches(Problem problem) {
         return (problem.kind() == Problem.Kind.INTERNAL || problem.kind() == Problem.Kind.PROTOCOL)
-                && (problem.field().equals(FIELD)
-                        || problem.message().contains(LEGACY_HIDDEN_STATES)
-                        || problem.message().contains(LEGACY_LOGITS));
+                && (problem.field().equals(FIELD) || problem.message().contains(NAN_LOGITS));
     }
 }

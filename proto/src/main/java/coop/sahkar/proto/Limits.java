@@ -155,15 +155,6 @@ public final class Limits {
     /** Bytes of one chunk of a relayed connection. */
     public static final int MAX_RELAY_CHUNK_BYTES = 64 * 1024;
 
-    /** Bytes of a KV cache that older workers transfer to each other. */
-    public static final int MAX_KV_BYTES = 64 * 1024 * 1024;
-
-    /** Bytes of one chunk of such a transfer. */
-    public static final int MAX_KV_PART_BYTES = 1024 * 1024;
-
-    /** Characters of the name of a KV cache format. */
-    public static final int MAX_KV_FORMAT = 128;
-
     /** Characters of an error's message. */
     public static final int MAX_ERROR_CHARS = 2000;
 

@@ -11,8 +11,8 @@ import java.util.stream.Collectors;
 
 /**
  * Rewrites the error messages of Netty, gRPC and the JDK's TLS for users. It works on text, because
- * these libraries tell most failures apart only by their messages, and because older nodes embed
- * such messages in the errors that they report.
+ * these libraries tell most failures apart only by their messages, and because nodes embed such
+ * messages in the errors that they report.
  */
 @Internal
 public final class NetworkErrors {

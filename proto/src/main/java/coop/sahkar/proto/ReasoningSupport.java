@@ -24,7 +24,7 @@ public enum ReasoningSupport {
         return Arrays.stream(values()).filter(one -> one.wireName().equals(name)).findFirst();
     }
 
-    /** The support of a listed model; none if the coordinator is too old to list it. */
+    /** The support of a listed model; none until a head has reported it. */
     @Internal
     public static ReasoningSupport of(ModelStatus model) {
         return named(model.getReasoning()).orElse(NONE);

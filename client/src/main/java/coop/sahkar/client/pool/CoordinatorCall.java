@@ -48,7 +48,7 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
             @Nullable Deadline deadline,
             Time time) {
         CoordinatorCall call = new CoordinatorCall(coordinator, time);
-        // An older coordinator would ignore served_by or images; it lacks the methods for them.
+        // The protocol has methods of their own for served_by and for images.
         var method =
                 PoolImages.areIn(request)
                         ? RestrictedGenerationGrpc.getGenerateWithImagesMethod()

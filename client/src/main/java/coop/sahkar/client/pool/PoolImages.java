@@ -8,7 +8,6 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatImage;
 import coop.sahkar.proto.v1.GenerateRequest;
-import io.grpc.Status;
 import java.util.Base64;
 
 /** Images in requests to a pool. Where the pool cannot take them, another provider may. */
@@ -53,17 +52,6 @@ final class PoolImages {
 
     static boolean areIn(GenerateRequest request) {
         return Capabilities.hasImages(request.getChat());
-    }
-
-    /** True if a coordinator rejected a call because it is too old to read images. */
-    static boolean areUnsupported(GenerateRequest request, Status status) {
-        return status.getCode() == Status.Code.UNIMPLEMENTED && areIn(request);
-    }
-
-    static Failure unsupported(String coordinator) {
-        return refusal(
-                "The coordinator at %s is too old to accept images; ask its operator to upgrade it."
-                        .formatted(coordinator));
     }
 
     static Failure refusal(String message) {

@@ -161,7 +161,7 @@ final class PoolMessages {
         if (beat.getTarget() > 0) {
             return Optional.of(new Progress(Phase.PREFILL, beat.getPosition(), beat.getTarget()));
         }
-        // Before the start, an older coordinator's reason is that the model is loading.
+        // Before the start, there is nothing to recover.
         return beat.getReason().isEmpty() || promptTokens == 0
                 ? Optional.empty()
                 : Optional.of(new Progress(Phase.RECOVERING, 0, 0));

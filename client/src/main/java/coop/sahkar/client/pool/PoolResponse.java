@@ -10,14 +10,12 @@ import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.proto.Problem;
-import coop.sahkar.proto.ReasoningBudgets;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
-import coop.sahkar.proto.v1.Started;
 import io.grpc.Deadline;
 import io.grpc.Status;
 import java.time.Duration;
@@ -34,7 +32,6 @@ import org.jspecify.annotations.Nullable;
  * lost mid-stream, the generation resumes through another one, after the text already received.
  */
 final class PoolResponse implements Answer {
-    private static final System.Logger LOG = System.getLogger(PoolResponse.class.getName());
 
     /** How long to look for another coordinator after losing one mid-stream. */
     private static final long RESUME_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
@@ -159,7 +156,7 @@ final class PoolResponse implements Answer {
             case STARTED -> {
                 ring.addDiscovered(event.getStarted().getCoordinatorsList());
                 output.onStarted(event.getStarted());
-                warnOfOlderWorkers(event.getStarted());
+
                 promptTokens = event.getStarted().getPromptTokens();
                 latestProgress = Optional.of(new Progress(Progress.Phase.PREFILL, 0, promptTokens));
                 yield first
@@ -170,21 +167,6 @@ final class PoolResponse implements Answer {
             case FINISHED -> onFinished(event.getFinished());
             case PREFILLED, REROUTED, LEAVING, FAILED, EVENT_NOT_SET -> new AnswerEvent.Alive();
         };
-    }
-
-    private void warnOfOlderWorkers(Started started) {
-        if (started.getReasoningPhaseIgnored()) {
-            LOG.log(
-                    System.Logger.Level.WARNING,
-                    "The pool's workers are too old to apply a response format, tool choice or stop sequence after the model's reasoning; ask its operator to upgrade.");
-        }
-        if (ReasoningBudgets.isLimited(request.getReasoningBudget())
-                && started.hasThoughts()
-                && !started.getReasoningBudgetApplied()) {
-            LOG.log(
-                    System.Logger.Level.WARNING,
-                    "The reasoning budget is not enforced, because the pool's coordinator or workers are too old; ask its operator to upgrade.");
-        }
     }
 
     private AnswerEvent onDelta(Delta delta) {
@@ -243,11 +225,7 @@ final class PoolResponse implements Answer {
 
     private AnswerEvent onCallEnd(Status status) {
         String address = current.coordinator().address().toString();
-        if (PoolImages.areUnsupported(request, status)) {
-            return tryNextCoordinator()
-                    ? new AnswerEvent.Alive()
-                    : new AnswerEvent.Failed(PoolImages.unsupported(address));
-        }
+
         if (status.getCode() == Status.Code.UNAVAILABLE && !receivedEvent && !cancelled) {
             unreachable.add(address);
             return tryNextCoordinator()

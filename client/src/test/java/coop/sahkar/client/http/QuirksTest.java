@@ -249,6 +249,9 @@ class QuirksTest {
                         new coop.sahkar.client.Answering("", "", 0, List.of()),
                         List.of(new ToolCall("functions.f:0", "f", "")),
                         List.of(),
+                        List.of(),
+                        "",
+                        "",
                         List.of());
         try (FakeService service = new FakeService(FakeService.streaming("hi"));
                 FakeService claude = new FakeService(claude("end_turn"));

@@ -22,10 +22,14 @@ public final class BaselineLog implements ReplicatedLog {
         this.log = log;
     }
 
+    public static boolean isBelowBaseline(PoolState state) {
+        return state.cluster().level() < FeatureLevel.BASELINE;
+    }
+
     /** Says what to do while the pool is below the baseline; empty once it has reached it. */
     public static Optional<String> belowBaseline(PoolState state) {
         int level = state.cluster().level();
-        return level >= FeatureLevel.BASELINE
+        return !isBelowBaseline(state)
                 ? Optional.empty()
                 : Optional.of(
                         "the pool is at feature level %d and this release needs %d; upgrade the other coordinators, which 'sahkar coordinator status' lists"
@@ -43,7 +47,7 @@ public final class BaselineLog implements ReplicatedLog {
 
     @Override
     public boolean isLeader() {
-        return log.isLeader() && belowBaseline(state()).isEmpty();
+        return log.isLeader() && !isBelowBaseline(state());
     }
 
     @Override

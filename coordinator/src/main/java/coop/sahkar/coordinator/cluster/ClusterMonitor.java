@@ -40,6 +40,10 @@ import org.slf4j.LoggerFactory;
  */
 public final class ClusterMonitor implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterMonitor.class);
+
+    /** Rounds of commands with which a sole coordinator raises its level; each makes progress. */
+    private static final int MAX_UPGRADE_ROUNDS = 2 * FeatureLevel.SUPPORTED;
+
     private static final int TICK_MILLIS = 500;
     private static final int CLOSE_TIMEOUT_MILLIS = 1_000;
 
@@ -120,7 +124,7 @@ public final class ClusterMonitor implements AutoCloseable {
      */
     public static void raiseLevelIfAlone(String id, String ticketKeyId, RatisLog log) {
         Set<String> members = memberIds(log.members().view());
-        if (!members.equals(Set.of(id)) || !isBelowBaseline(log.state())) {
+        if (!members.equals(Set.of(id)) || !BaselineLog.isBelowBaseline(log.state())) {
             return;
         }
         CoordinatorRecord stored = log.state().cluster().coordinators().get(id);
@@ -129,7 +133,7 @@ public final class ClusterMonitor implements AutoCloseable {
                 new CoordinatorRecord(id, gateway, FeatureLevel.SUPPORTED, ticketKeyId);
         List<Command> commands =
                 List.of(new AnnounceCoordinator(withStoredSettings(record, stored)));
-        while (!commands.isEmpty()) {
+        for (int round = 0; round < MAX_UPGRADE_ROUNDS && !commands.isEmpty(); round++) {
             for (Command command : commands) {
                 if (!propose(log, command)) {
                     return;
@@ -156,10 +160,6 @@ public final class ClusterMonitor implements AutoCloseable {
                 cause -> LOG.warn("{} was refused: {}", command, cause.message()),
                 () -> logSafeDefaults(changes));
         return refusal.isEmpty();
-    }
-
-    private static boolean isBelowBaseline(PoolState state) {
-        return BaselineLog.belowBaseline(state).isPresent();
     }
 
     private void warnIfBelowBaseline() {
@@ -214,7 +214,7 @@ public final class ClusterMonitor implements AutoCloseable {
         PoolState state = log.state();
         CoordinatorRecord stored = state.cluster().coordinators().get(id);
         CoordinatorRecord record = self;
-        if (record != null && isBelowBaseline(state)) {
+        if (record != null && BaselineLog.isBelowBaseline(state)) {
             record = withStoredSettings(record, stored);
         }
         if (record != null) {

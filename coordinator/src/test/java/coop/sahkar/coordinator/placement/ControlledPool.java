@@ -27,6 +27,7 @@ import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -216,7 +217,7 @@ final class ControlledPool {
                                 .build()
                                 .toByteArray());
         ModelFootprint footprint =
-                new ModelFootprint(
+                FootprintFixture.of(
                         Collections.nCopies(layers, GB),
                         GB / 100,
                         GB / 100,

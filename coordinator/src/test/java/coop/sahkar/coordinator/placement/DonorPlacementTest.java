@@ -408,7 +408,7 @@ class DonorPlacementTest {
     @ParameterizedTest
     @CsvSource({"2, false", "3, false", "4, false", "3, true"})
     void cpusThatCanSplitAModelUseNoEightBitCache(int count, boolean oneByOne) {
-        long lent = needed(KvMode.FULL_Q8);
+        long lent = needed(KvMode.Q8);
         PlanWorker[] workers = new PlanWorker[count];
         Arrays.setAll(workers, i -> worker("w" + i, lent, CURRENT));
 

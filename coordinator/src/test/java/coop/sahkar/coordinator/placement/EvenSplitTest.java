@@ -7,6 +7,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -47,7 +48,7 @@ class EvenSplitTest {
     private static List<Integer> lengths(
             int blocks, long block, long output, int stages, int workers, long megabytesPerSecond) {
         ModelFootprint footprint =
-                new ModelFootprint(
+                FootprintFixture.of(
                         Collections.nCopies(blocks, block),
                         output,
                         output,

@@ -10,6 +10,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.Collections;
 import java.util.List;
 import java.util.stream.Stream;
@@ -23,7 +24,7 @@ class ExtraCacheTest {
     /** Has 360 MB of weights, and 671 MB of KV cache per 16,384 cells. */
     private static PlanModel model(String name, int minStages, int sessionPositions) {
         ModelFootprint footprint =
-                new ModelFootprint(
+                FootprintFixture.of(
                         Collections.nCopies(32, 10 * MB),
                         40 * MB,
                         40 * MB,

@@ -8,6 +8,7 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -19,7 +20,7 @@ class ManyModelsTest {
     private static final int MIN_KV_POSITIONS = 256;
 
     private static final ModelFootprint TINY =
-            new ModelFootprint(
+            FootprintFixture.of(
                     List.of(290_000L, 290_000L),
                     200_000,
                     200_000,

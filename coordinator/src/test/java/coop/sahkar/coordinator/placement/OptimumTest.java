@@ -9,6 +9,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import coop.sahkar.testing.StricterInCampaign;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -180,7 +181,7 @@ class OptimumTest {
     private static PlanModel model(Random random, int number, int units) {
         long block = 20 * MB + random.nextLong(80 * MB);
         ModelFootprint footprint =
-                new ModelFootprint(
+                FootprintFixture.of(
                         Collections.nCopies(units, block),
                         block,
                         block / 2,

@@ -11,6 +11,7 @@ import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.MemoryProfile;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.WindowProfile;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.List;
 import java.util.Random;
 import java.util.TreeMap;
@@ -88,7 +89,7 @@ final class RealSizeModels {
         LayerBytes weights =
                 LayerBytes.uniform(layers, ((long) (gigabytes * GB) - 2 * matrix) / layers);
         ModelFootprint footprint =
-                new ModelFootprint(weights, matrix, matrix, false, 0, 6_000_000, buffers, profile);
+                FootprintFixture.of(weights, matrix, matrix, false, 0, 6_000_000, buffers, profile);
         return PlanModel.candidate(
                 name, footprint, cuts, LlamaRelease.B4916, "llama", CONTEXT, experts);
     }

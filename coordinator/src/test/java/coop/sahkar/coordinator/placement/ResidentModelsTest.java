@@ -10,6 +10,7 @@ import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -35,7 +36,7 @@ class ResidentModelsTest {
     /** The model "huge" fits nowhere; the others have 1 GB of weights. */
     private static PlanModel model(String name) {
         ModelFootprint footprint =
-                new ModelFootprint(
+                FootprintFixture.of(
                         Collections.nCopies(20, (name.equals("huge") ? 500 : 50) * MB),
                         MB,
                         MB,

@@ -8,7 +8,7 @@ import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
-import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.Collections;
 import java.util.List;
 import java.util.SortedMap;
@@ -32,7 +32,7 @@ class SecondReplicasTest {
         return PlanFixtures.denseModel(
                 "small@" + "0".repeat(64),
                 "small",
-                new ModelFootprint(
+                FootprintFixture.of(
                         Collections.nCopies(32, 10_452_480L),
                         50_135_040,
                         50_135_040,

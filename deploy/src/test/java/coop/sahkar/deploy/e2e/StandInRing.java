@@ -113,11 +113,6 @@ final class StandInRing implements Links, GenerationSink {
     }
 
     @Override
-    public boolean supportsCredit(RouteStage to) {
-        return true;
-    }
-
-    @Override
     public void onFinished(GenerationEnd end) {
         finished++;
     }

@@ -93,49 +93,6 @@ public record ModelFootprint(
     private static final int Q8_BLOCK_BYTES = 34;
     private static final int F16_BLOCK_BYTES = 64;
 
-    /** The footprint of a model without a table that stays on disk. */
-    public ModelFootprint(
-            LayerBytes blockBytes,
-            long embeddingBytes,
-            long outputBytes,
-            boolean tied,
-            long sharedBytes,
-            long keyValueBytes,
-            ShardBuffers buffers,
-            MemoryProfile profile) {
-        this(
-                blockBytes,
-                embeddingBytes,
-                0,
-                outputBytes,
-                tied,
-                sharedBytes,
-                keyValueBytes,
-                buffers,
-                profile);
-    }
-
-    /** The footprint of a model without a tokenizer whose layers all have the same KV cache. */
-    public ModelFootprint(
-            List<Long> blockBytes,
-            long embeddingBytes,
-            long outputBytes,
-            boolean tied,
-            long sharedBytes,
-            long kvBytesPerPosition,
-            ShardBuffers buffers) {
-        this(
-                new LayerBytes(blockBytes),
-                embeddingBytes,
-                0,
-                outputBytes,
-                tied,
-                sharedBytes,
-                0,
-                buffers,
-                MemoryProfile.uniform(blockBytes.size(), kvBytesPerPosition));
-    }
-
     /** Computes the footprint from the size of each tensor, by name. */
     public static ModelFootprint of(
             Map<String, Long> tensors,
@@ -345,8 +302,8 @@ public record ModelFootprint(
     }
 
     /**
-     * What older workers allocate, and older coordinators plan for. A recurrent layer gets about as
-     * much memory for its states as an attention layer for its KV cache.
+     * What a worker with llama.cpp b4916 allocates. A recurrent layer gets about as much memory for
+     * its states as an attention layer for its KV cache.
      */
     private int sequenceLimit(int kvCells) {
         if (!profile.isHybrid() || profile.kvBytesPerPosition().max() == 0) {

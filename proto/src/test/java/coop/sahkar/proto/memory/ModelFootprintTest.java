@@ -52,10 +52,10 @@ class ModelFootprintTest {
     }
 
     @Test
-    void anOlderWorkerIsPlannedWithItsWholeCaches() {
+    void aWorkerWithoutFlashAttentionIsPlannedWithItsWholeCaches() {
         int cells = 1 << 20;
-        assertThat(SLIDING.cacheBytes(BOTH, cells, KvMode.FULL_F16)).isEqualTo(2 * KV * cells);
-        assertThat(HYBRID.cacheBytes(FIRST, cells, KvMode.FULL_F16)).isEqualTo(42 * 3 * STATE);
+        assertThat(SLIDING.cacheBytes(BOTH, cells, KvMode.LEGACY)).isEqualTo(2 * KV * cells);
+        assertThat(HYBRID.cacheBytes(FIRST, cells, KvMode.LEGACY)).isEqualTo(42 * 3 * STATE);
     }
 
     @ParameterizedTest

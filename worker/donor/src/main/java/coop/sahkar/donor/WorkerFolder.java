@@ -118,7 +118,7 @@ public record WorkerFolder(Path path) {
             if (System.nanoTime() - deadline > 0) {
                 throw new CommandFailure(
                         ExitCode.FAILED,
-                        "The change is saved, but the worker has not applied it. If it is of an older version, stop it with 'sahkar drain' and start it again.");
+                        "The change is saved, but the worker has not applied it. Stop it with 'sahkar drain' and start it again.");
             }
             TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         }

@@ -83,7 +83,7 @@ final class FlowControl {
         }
     }
 
-    /** Updates a session's send window. With an older peer, only the link's queue limits it. */
+    /** Updates a session's send window. */
     void refresh(StageSession session) {
         refresh(session, windowBytes());
     }
@@ -95,9 +95,7 @@ final class FlowControl {
         }
         CreditWindow window = session.downstreamState().window();
         boolean congested = links.isCongested(next);
-        if (!congested && !links.supportsCredit(next)) {
-            window.clear();
-        }
+
         // A head plans no chunk that a stage has no room for, so the first ones need no credit.
         long planned =
                 session.waitingRows() == 0 || session.downstreamState().isResending()

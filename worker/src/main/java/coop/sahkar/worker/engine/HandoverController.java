@@ -121,7 +121,7 @@ final class HandoverController {
         handover.leaving.add(workerId);
         handover.lastNoticeNanos = nowNanos;
         if (isCurrentRound(handover, session) && handover.isReplaying()) {
-            if (nowNanos - handover.lastReportNanos > timeoutNanos || hasOlderWorker(handover)) {
+            if (nowNanos - handover.lastReportNanos > timeoutNanos) {
                 abandon(handover);
             } else {
                 reply(session, handover.leaving, true);
@@ -299,18 +299,6 @@ final class HandoverController {
                 links.send(stages.get(stage), new HandoverReply(session.sealed(), stage, pending));
             }
         }
-    }
-
-    /** True if a standby stage, or one that would feed it, is of a release without handovers. */
-    private boolean hasOlderWorker(Handover handover) {
-        Ticket route = handover.route;
-        return route != null
-                && handover.held.keySet().stream()
-                        .anyMatch(stage ->
-                                !links.supportsCredit(route.stages().get(stage))
-                                        || (stage > 1
-                                                && !links.supportsCredit(
-                                                        route.stages().get(stage - 1))));
     }
 
     private static boolean isCurrentRound(Handover handover, StageSession session) {

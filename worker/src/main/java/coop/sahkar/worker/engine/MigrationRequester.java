@@ -1,6 +1,5 @@
 package coop.sahkar.worker.engine;
 
-import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.engine.session.SessionTable;
 import coop.sahkar.worker.engine.session.StageMetrics;
@@ -153,12 +152,10 @@ final class MigrationRequester {
         if (!isWorthMoving(cached) || (deadline != null && nowNanos - deadline >= 0)) {
             return false;
         }
-        RouteStage head = cached.ticket().head();
         return cached.index() > 0
-                ? links.supportsCredit(head)
-                : nowNanos - cached.lastActiveNanos() < NEXT_TURN_NANOS
+                || (nowNanos - cached.lastActiveNanos() < NEXT_TURN_NANOS
                         && nowNanos - startNanos
-                                < NEXT_TURN_NANOS + MAX_REPLAYS * replayNanos(cached);
+                                < NEXT_TURN_NANOS + MAX_REPLAYS * replayNanos(cached));
     }
 
     private boolean isWorthMoving(StageSession session) {

@@ -1177,7 +1177,7 @@ public final class StageCore {
                         generation.snapshotTokens().tokens());
         scheduler.remove(session);
         if (!table.reroute(session, open)) {
-            // The new route has an older worker, and so reserves the session's maximum length.
+            // The new ticket reserves more cells than are free.
             preempt(session);
             return;
         }

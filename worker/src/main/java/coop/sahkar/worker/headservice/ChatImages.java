@@ -82,7 +82,7 @@ final class ChatImages {
             }
             if (!image.hasPixels()) {
                 throw rejected(
-                        "The coordinator that routed this request is too old for images; upgrade it.");
+                        "An image has no pixels; send it through a coordinator, which decodes it.");
             }
             if (images.size() == Limits.MAX_IMAGES) {
                 throw rejected("A chat may have at most %d images.".formatted(Limits.MAX_IMAGES));

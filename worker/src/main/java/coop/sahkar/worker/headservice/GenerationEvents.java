@@ -29,7 +29,7 @@ public final class GenerationEvents {
     /**
      * The event for {@code GenerationSink.onAlive}.
      *
-     * @param prefilled the last prefill progress, which is all that an older coordinator reads
+     * @param prefilled the last prefill progress
      */
     public static GenerationEvent heartbeat(int prefilled, int position, int target) {
         return GenerationEvent.newBuilder()

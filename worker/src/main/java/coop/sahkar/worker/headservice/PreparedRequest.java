@@ -100,7 +100,7 @@ public record PreparedRequest(
         if (!tokenized.content().tiles().isEmpty() && !ticket.images()) {
             throw rejected(
                     "messages",
-                    "The coordinator that routed this request is too old for images; upgrade it.");
+                    "The ticket allows no images; send the request through a coordinator.");
         }
         int[] committed = committed(run, vocabulary);
         int available = Math.min(model.contextLength(), ticket.maxPositions()) - prompt.length;

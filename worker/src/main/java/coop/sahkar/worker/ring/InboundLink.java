@@ -214,9 +214,9 @@ final class InboundLink implements SocketLink.Owner {
                                         .setProtocol(ProtocolVersions.ours())
                                         .setWorkerId(service.workerId())
                                         .setCodec(Wire.toWire(chosen))
-                                        .setPipelining(true)
+                                        .setPipelining(true) // which 0.4.0 reads
                                         .setTunnel(tunnel)
-                                        .setLevel(LinkLevel.OURS))
+                                        .setLevel(LinkOffer.LEVEL))
                         .build());
         if (tunnel) {
             service.serve(new DirectTunnel(socket));
@@ -236,19 +236,14 @@ final class InboundLink implements SocketLink.Owner {
         }
     }
 
-    /** An older sender has no fallback, so it gets F16 only if it offers nothing else. */
     private static HiddenCodec chooseCodec(LinkHello hello) throws LinkViolation {
-        List<HiddenCodecMessage> offered = hello.getCodecsList();
         if (hello.getF16WithF32Fallback()) {
             return HiddenCodec.F16;
         }
-        if (offered.contains(HiddenCodecMessage.HIDDEN_CODEC_F32)) {
+        if (hello.getCodecsList().contains(HiddenCodecMessage.HIDDEN_CODEC_F32)) {
             return HiddenCodec.F32;
         }
-        if (offered.contains(HiddenCodecMessage.HIDDEN_CODEC_F16)) {
-            return HiddenCodec.F16;
-        }
-        throw new LinkViolation("None of the offered codecs is supported; offer F32 or F16.");
+        throw new LinkViolation("None of the offered codecs is supported; offer F32.");
     }
 
     /** Delivers pending messages and requests more once all are accepted. */

@@ -17,6 +17,9 @@ import java.util.Optional;
  * @param codecs the first is preferred; F32 is always offered, and Q8 is used on a slow link
  */
 record LinkOffer(String workerId, PeerAddress peer, List<HiddenCodec> codecs) {
+    /** The {@code LinkWelcome.level} of every release since 0.4.0. */
+    static final int LEVEL = 1;
+
     private static final int MAX_SHOWN_ID = 64;
 
     private boolean offersF16() {
@@ -40,6 +43,9 @@ record LinkOffer(String workerId, PeerAddress peer, List<HiddenCodec> codecs) {
         String id = welcome.getWorkerId();
         if (versionProblem.isPresent()) {
             return versionProblem.map(Problem::message);
+        }
+        if (welcome.getLevel() < LEVEL) {
+            return Optional.of("it runs a release before 0.4.0; run 'sahkar upgrade' there");
         }
         if (!id.equals(peer.workerId())) {
             return Optional.of(

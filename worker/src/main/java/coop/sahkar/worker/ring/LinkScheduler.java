@@ -109,7 +109,6 @@ public final class LinkScheduler<E> {
     private final BitSet streams = new BitSet();
     private long streamBytes;
     private SendWindow window = new SendWindow();
-    private LinkLevel level = LinkLevel.FLOW_CONTROL;
     private boolean paced = true;
     private long nextSequence;
     private int queuedMessages;
@@ -134,9 +133,8 @@ public final class LinkScheduler<E> {
     }
 
     /** Continues on a new connection, on which partly sent messages start again. */
-    void onConnected(LinkLevel peerLevel) {
-        level = peerLevel;
-        paced = level.includes(LinkLevel.FLOW_CONTROL);
+    void onConnected() {
+        paced = true;
         window = new SendWindow();
         streams.clear();
         streamBytes = 0;
@@ -284,11 +282,10 @@ public final class LinkScheduler<E> {
     }
 
     private @Nullable Piece<E> next(long nowNanos) {
-        for (Entry entry = ready.poll(); entry != null; entry = ready.poll()) {
-            untrack(entry);
-            if (level.understands(entry.message.message())) {
-                return cut(entry, entry.total(), nowNanos);
-            }
+        Entry first = ready.poll();
+        if (first != null) {
+            untrack(first);
+            return cut(first, first.total(), nowNanos);
         }
         int maxBytes = sessions.isEmpty() ? 0 : nextPieceBytes(nowNanos);
         SessionId session = maxBytes == 0 ? null : nextTurn();
@@ -346,13 +343,13 @@ public final class LinkScheduler<E> {
     }
 
     private Piece<E> cut(Entry entry, int length, long nowNanos) {
-        boolean wantsAck = entry.bulk && level.includes(LinkLevel.PIPELINING);
-        if (wantsAck) {
+        if (entry.bulk) {
             window.onSend(length, nowNanos);
         }
         int offset = entry.offset;
         entry.offset += length;
-        return new Piece<>(entry.encoded(), entry.stream, offset, length, entry.total(), wantsAck);
+        return new Piece<>(
+                entry.encoded(), entry.stream, offset, length, entry.total(), entry.bulk);
     }
 
     /**
@@ -410,7 +407,7 @@ public final class LinkScheduler<E> {
         waitingCloses.clear();
         queuedMessages = 0;
         queuedBytes = 0;
-        onConnected(level);
+        onConnected();
         setSocketBytes(0);
     }
 }

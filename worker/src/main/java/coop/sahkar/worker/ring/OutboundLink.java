@@ -75,7 +75,6 @@ final class OutboundLink {
     private State state = State.CONNECTING;
     private HiddenCodec codec = HiddenCodec.F32;
     private List<HiddenCodec> codecs = List.of(HiddenCodec.F32);
-    private LinkLevel level = LinkLevel.BASIC;
     private LinkKind kind;
     private LinkEstimate estimate = new LinkEstimate();
 
@@ -123,16 +122,7 @@ final class OutboundLink {
         boolean wantsQ8 =
                 codecs.getFirst() == HiddenCodec.Q8
                         || (codecs.contains(HiddenCodec.Q8) && estimate.isSlow());
-        return pipelining() && wantsQ8 && codec == HiddenCodec.F16 ? HiddenCodec.Q8 : codec;
-    }
-
-    private boolean pipelining() {
-        return level.includes(LinkLevel.PIPELINING);
-    }
-
-    /** True unless the peer's welcome has shown an older release. */
-    synchronized boolean supportsCredit() {
-        return !welcomed || level.includes(LinkLevel.FLOW_CONTROL);
+        return wantsQ8 && codec == HiddenCodec.F16 ? HiddenCodec.Q8 : codec;
     }
 
     synchronized long delayNanos() {
@@ -148,12 +138,9 @@ final class OutboundLink {
         return new LinkStatus(kind, estimate.roundTripNanos());
     }
 
-    /** Measures the round trip, if the link is open and idle and the peer supports that. */
+    /** Measures the round trip, if the link is open and idle . */
     synchronized void ping() {
-        if (state == State.OPEN
-                && pipelining()
-                && socket != null
-                && estimate.onSend(0, true, time.nanoTime())) {
+        if (state == State.OPEN && socket != null && estimate.onSend(0, true, time.nanoTime())) {
             expectedAcks.add(new ExpectedAck(true, false));
             socket.send(signal(LinkSignal.LINK_SIGNAL_PING).setWantAck(true).build());
         }
@@ -219,8 +206,7 @@ final class OutboundLink {
         state = State.OPEN;
         welcomed = true;
         codec = Wire.fromWire(welcome.getCodec()).orElseThrow();
-        level = LinkLevel.of(welcome);
-        scheduler.onConnected(level);
+        scheduler.onConnected();
         ping();
     }
 
@@ -355,7 +341,7 @@ final class OutboundLink {
     private void write(LinkScheduler.Piece<Encoded> piece, SocketLink target) {
         RingMessage wire = piece.isWhole() ? piece.message().wire : fragment(piece);
         boolean probe = wire.hasOpen() || wire.hasCostSurvey();
-        boolean measured = pipelining() && estimate.onSend(piece.length(), probe, time.nanoTime());
+        boolean measured = estimate.onSend(piece.length(), probe, time.nanoTime());
         if (measured || piece.wantsAck()) {
             expectedAcks.add(new ExpectedAck(measured, piece.wantsAck()));
             wire = wire.toBuilder().setWantAck(true).build();

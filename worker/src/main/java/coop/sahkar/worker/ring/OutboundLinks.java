@@ -200,12 +200,6 @@ final class OutboundLinks implements Links {
         return link != null && link.isDelivering();
     }
 
-    @Override
-    public boolean supportsCredit(RouteStage to) {
-        OutboundLink link = existingLink(PeerAddress.of(to));
-        return link == null || link.supportsCredit();
-    }
-
     @Nullable OutboundLink existingLink(PeerAddress address) {
         synchronized (peers) {
             Peer peer = peers.get(address.key());

@@ -92,10 +92,9 @@ public final class RingMessageDecoder {
             case COST_SURVEY -> route(survey(wire.getCostSurvey(), block, sender), block, sender);
             case DRAFTS_LOST ->
                     route(draftsLost(wire.getDraftsLost(), block, sender), block, sender);
-            // An older worker that asks in vain for a KV cache recomputes it.
-            case SIGNAL, KV_WANTED, KV_PART -> List.of();
+            case SIGNAL -> List.of();
             case HELLO -> throw new LinkViolation("Worker " + sender + " sent a second hello.");
-            case MESSAGE_NOT_SET ->
+            case KV_WANTED, KV_PART, MESSAGE_NOT_SET ->
                     throw new LinkViolation("Worker " + sender + " sent an unrecognized message.");
         };
     }
@@ -249,16 +248,11 @@ public final class RingMessageDecoder {
                 wire.getComputing() ? Activity.COMPUTING : activity(wire));
     }
 
-    /** An older worker reports no activity; it has work if rows are queued. */
     private static Activity activity(ProbeAnswer wire) {
         return switch (wire.getActivity()) {
-            case STAGE_ACTIVITY_IDLE -> Activity.IDLE;
+            case STAGE_ACTIVITY_IDLE, STAGE_ACTIVITY_UNSPECIFIED, UNRECOGNIZED -> Activity.IDLE;
             case STAGE_ACTIVITY_WORKING -> Activity.WORKING;
             case STAGE_ACTIVITY_AWAITING_CREDIT -> Activity.AWAITING_CREDIT;
-            case STAGE_ACTIVITY_UNSPECIFIED, UNRECOGNIZED ->
-                    wire.getOpen() && wire.getQueued() > wire.getHeld()
-                            ? Activity.WORKING
-                            : Activity.IDLE;
         };
     }
 

@@ -17,7 +17,7 @@ record Standby(SocketLink socket, LinkOffer offer, LinkWelcome welcome, LinkKind
     /**
      * Sends the hello on a connected socket.
      *
-     * @param tunnel whether to ask for a {@link DirectTunnel} instead, which older peers lack
+     * @param tunnel whether to ask for a {@link DirectTunnel} instead
      * @param onWelcome receives the connection, and must take it over or close it
      */
     static void open(
@@ -31,9 +31,7 @@ record Standby(SocketLink socket, LinkOffer offer, LinkWelcome welcome, LinkKind
                     @Override
                     public void onMessage(byte[] bytes) {
                         LinkWelcome welcome = LinkOffer.parseReply(bytes).getWelcome();
-                        if (welcome.getPipelining()
-                                && welcome.getTunnel() == tunnel
-                                && offer.check(welcome).isEmpty()) {
+                        if (welcome.getTunnel() == tunnel && offer.check(welcome).isEmpty()) {
                             onWelcome.accept(new Standby(socket, offer, welcome, kind));
                         } else {
                             socket.abort();

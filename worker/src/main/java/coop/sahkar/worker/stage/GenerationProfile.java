@@ -6,7 +6,7 @@ import java.util.List;
  * What a head tells the other stages about a generation, so that they can reserve, schedule and
  * cache it.
  *
- * @param tokens the number of prompt tokens and committed tokens; 0 from older heads
+ * @param tokens the number of prompt tokens and committed tokens
  * @param cacheMillis how long a stage may cache the session if it preempts it
  * @param background whether its rows wait for those of interactive sessions
  * @param checkpoints the lengths at which stages save a recurrent state or a sliding window,
@@ -24,7 +24,7 @@ public record GenerationProfile(
         ImageSpans images,
         boolean wantsMtp,
         boolean standby) {
-    /** What an older head sends. */
+    /** The profile of a session that no head runs, such as a warm-up. */
     public static final GenerationProfile NONE =
             new GenerationProfile(0, 0, false, List.of(), ImageSpans.NONE, false, false);
 

@@ -43,15 +43,6 @@ public interface Links {
     }
 
     /**
-     * Returns false if the peer is known to run a release that neither grants nor understands
-     * credit. That is only known once the link is open, so the result can change from true to
-     * false.
-     */
-    default boolean supportsCredit(RouteStage to) {
-        return false;
-    }
-
-    /**
      * Returns true while prefill or replayed rows are on their way to a peer that keeps
      * acknowledging them. Tells a slow link from a broken one, for which it turns false within
      * about a second.

@@ -132,7 +132,7 @@ public sealed interface StageMessage
      * @param acceptedDrafts the accepted draft tokens directly before the first position; must not
      *     be modified
      * @param chunkEnd one past the last position of the prompt chunk that the head has planned as
-     *     one batch; 0 for a decode step, a replay, or an older sender
+     *     one batch; 0 for a decode step or a replay
      */
     @SuppressWarnings("ArrayRecordComponent")
     record Frame(
@@ -288,8 +288,7 @@ public sealed interface StageMessage
      *
      * @param round identifies the head's request
      * @param cost what drafts cost in the stages and links so far
-     * @param hops those stages in their order; an older worker drops the ones before it, and adds
-     *     none
+     * @param hops those stages in their order
      * @param waitedMicros how long the message has waited in those stages
      */
     record CostSurvey(
@@ -477,10 +476,7 @@ public sealed interface StageMessage
             Activity activity)
             implements StageMessage, SessionMessage {
 
-        /**
-         * Returns the response of a busy stage. Its values look healthy to an older head that
-         * ignores {@code computing}.
-         */
+        /** Returns the response of a busy stage. */
         public static ProbeResponse computing(Probe probe) {
             Ticket ticket = probe.ticket().ticket();
             int maxPositions = ticket.maxPositions();

@@ -239,19 +239,15 @@ class HandoverTest {
         assertThat(rows("w1a") + rows("w1b")).isLessThan(chat.length + FEW_ROWS);
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"no log", "older successor"})
-    void withoutAReplayTheRouteSwitchesAtOnce(String obstacle) {
-        if (obstacle.equals("no log")) {
-            ring =
-                    new RingSimulation(3)
-                            .logs(0, 0, 1)
-                            .with(ROUTE, CELLS, 4)
-                            .with(SpareRouting.spares(ROUTE, 2), CELLS, 4);
-            ring.routing = new SpareRouting(ring, new Random(4));
-        } else {
-            ring.older = worker -> worker.length() > 2;
-        }
+    @Test
+    void withoutALogTheRouteSwitchesAtOnce() {
+        ring =
+                new RingSimulation(3)
+                        .logs(0, 0, 1)
+                        .with(ROUTE, CELLS, 4)
+                        .with(SpareRouting.spares(ROUTE, 2), CELLS, 4);
+        ring.routing = new SpareRouting(ring, new Random(4));
+
         startTurn(ROUTE, 200, false);
         runUntil(() -> sink.tokens.size() == 5);
         ring.worker("w1").core.leave();

@@ -106,9 +106,9 @@ class PipelinedDraftsTest {
     }
 
     @Test
-    void aRouteWithAnOlderWorkerGetsNoDraftTrees() {
+    void aRouteWithoutACostSurveyGetsNoDraftTrees() {
         RingSimulation ring = ring(1, false).with(ROUTE, 2000, 32);
-        // A link to an older worker drops the survey.
+
         ring.tamper =
                 message ->
                         message instanceof CostSurvey survey

@@ -103,8 +103,8 @@ class RepairFuzzTest {
         ring.logs(logBytes, (int) RingFuzzTest.oneOf(random, 0, 0, 2, 1000), 160);
         ring.with(route, 2000, 10).with(SpareRouting.spares(route, SPARES), 2000, 10);
         routing = new SpareRouting(ring, random);
-        routing.older = worker -> seed % 5 < 2 && worker.endsWith("a");
-        ring.older = routing.older;
+        routing.lacksTailKey = worker -> seed % 5 < 2 && worker.endsWith("a");
+
         ring.routing = routing;
         faultedWorkers.clear();
         generations.clear();

@@ -20,7 +20,6 @@ import coop.sahkar.worker.stage.CachedPrefix;
 import coop.sahkar.worker.stage.EngineLimits;
 import coop.sahkar.worker.stage.FakeStage;
 import coop.sahkar.worker.stage.GenerationProfile;
-import coop.sahkar.worker.stage.HandoverMessage;
 import coop.sahkar.worker.stage.Links;
 import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.Sampling;
@@ -69,9 +68,6 @@ public final class RingSimulation {
 
     /** Transforms messages in transit. */
     public UnaryOperator<StageMessage> tamper = UnaryOperator.identity();
-
-    /** Selects the workers of an older release, which grant no credit and cannot stand by. */
-    public Predicate<String> older = _ -> false;
 
     private long logBytes = LogStorage.MEMORY_BYTES;
     private int diskPages;
@@ -132,11 +128,6 @@ public final class RingSimulation {
                     @Override
                     public void send(RouteStage to, StageMessage message) {
                         RingSimulation.this.send(routeStage.workerId(), to.workerId(), message);
-                    }
-
-                    @Override
-                    public boolean supportsCredit(RouteStage to) {
-                        return !older.test(to.workerId()) && !older.test(routeStage.workerId());
                     }
 
                     @Override
@@ -469,10 +460,7 @@ public final class RingSimulation {
 
     /** Queues a message. Each send to a killed worker reports the loss to the sender instead. */
     private void send(String from, String to, StageMessage message) {
-        boolean unknown =
-                (message instanceof StageMessage.Credit || message instanceof HandoverMessage)
-                        && (older.test(from) || older.test(to));
-        if (unknown || broken.contains(from) || !workers.containsKey(to)) {
+        if (broken.contains(from) || !workers.containsKey(to)) {
             return;
         }
         if (broken.contains(to)) {

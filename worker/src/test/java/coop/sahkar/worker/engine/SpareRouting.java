@@ -29,8 +29,8 @@ public final class SpareRouting implements RouteProvider {
     /** Workers that accept no new sessions. */
     final Set<String> leaving = new LinkedHashSet<>();
 
-    /** Selects the workers of an older release, whose routes get no tail key. */
-    Predicate<String> older = _ -> false;
+    /** Selects the workers whose routes get no tail key. */
+    Predicate<String> lacksTailKey = _ -> false;
 
     public SpareRouting(RingSimulation ring, Random random) {
         this.ring = ring;
@@ -87,7 +87,7 @@ public final class SpareRouting implements RouteProvider {
                         stages,
                         current.maxPositions(),
                         current.account());
-        boolean mixed = stages.stream().map(RouteStage::workerId).anyMatch(older);
+        boolean mixed = stages.stream().map(RouteStage::workerId).anyMatch(lacksTailKey);
         return Optional.of(mixed ? Routes.withoutTailKey(next) : Routes.withKv(next, current.kv()));
     }
 

@@ -129,8 +129,8 @@ class TokenEncryptionTest {
     }
 
     @Test
-    void anOlderReplacementTailGetsPlainTokens() {
-        routing.older = "w3a"::equals;
+    void aReplacementTailWithoutAKeyGetsPlainTokens() {
+        routing.lacksTailKey = "w3a"::equals;
         start();
         killAfter(10, "w3");
         finish();

@@ -419,7 +419,8 @@ final class HeadServiceTest {
     void imagesThatTheRouteCannotTakeAreRefused() {
         assertThat(refusal(withImages(true, image(0, 7))).message()).contains("cannot read images");
         model.encoder = new RedEncoder();
-        assertThat(refusal(withImages(false, image(0, 7))).message()).contains("upgrade it");
+        assertThat(refusal(withImages(false, image(0, 7))).message())
+                .contains("through a coordinator");
         assertThat(
                         refusal(
                                         withImages(
@@ -428,7 +429,7 @@ final class HeadServiceTest {
                                                         .setFile(ByteString.copyFromUtf8("GIF"))
                                                         .build()))
                                 .message())
-                .contains("upgrade it");
+                .contains("through a coordinator");
         assertThat(refusal(withImages(true, image(2, 7), image(0, 7))).message())
                 .contains("must ascend");
         assertThat(refusal(withImages(true, image(4, 7))).message()).contains("must ascend");

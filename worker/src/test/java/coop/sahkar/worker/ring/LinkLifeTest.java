@@ -191,7 +191,7 @@ final class LinkLifeTest {
             Links links = pool.worker(0).ring.links();
             links.send(quietStage(quiet), new StageMessage.Close(new SessionId(1, 1), 1));
             try (Socket accepted = quiet.accept()) {
-                welcome(accepted);
+                welcome(accepted, LinkOffer.LEVEL);
                 await().until(() -> !links.isCongested(quietStage(quiet)));
                 assertLostAfterMaxSilence(pool.worker(0));
             }
@@ -225,26 +225,27 @@ final class LinkLifeTest {
             links.send(stage, new StageMessage.Close(new SessionId(1, 1), 1));
             assertThat(links.isCongested(stage)).isTrue();
             try (Socket accepted = peer.accept()) {
-                welcome(accepted);
+                welcome(accepted, LinkOffer.LEVEL);
                 await().until(() -> !links.isCongested(stage));
             }
         }
     }
 
     @Test
-    void creditIsAssumedUntilThePeerTurnsOutToBeOlder() throws Exception {
-        try (Pool pool = new Pool(2, time);
+    void aPeerFromBeforeFlowControlIsRefused() throws Exception {
+        try (Pool pool = new Pool(1, time);
                 ServerSocket older = listen()) {
-            Links links = pool.worker(0).ring.links();
-            open(pool, pool.ticket(1, 1));
-            await().until(() -> !pool.worker(1).inbox.messages.isEmpty());
-            assertThat(links.supportsCredit(pool.worker(1).stage)).isTrue();
-
-            links.send(quietStage(older), new StageMessage.Close(new SessionId(1, 1), 1));
-            assertThat(links.supportsCredit(quietStage(older))).isTrue();
+            pool.worker(0)
+                    .ring
+                    .links()
+                    .send(quietStage(older), new StageMessage.Close(new SessionId(1, 1), 1));
             try (Socket accepted = older.accept()) {
-                welcome(accepted);
-                await().until(() -> !links.supportsCredit(quietStage(older)));
+                welcome(accepted, 0);
+                await().until(() -> !pool.worker(0).inbox.lost.isEmpty());
+                assertThat(pool.worker(0).inbox.lost)
+                        .singleElement()
+                        .asString()
+                        .contains("sahkar upgrade");
             }
         }
     }
@@ -295,7 +296,7 @@ final class LinkLifeTest {
         }
     }
 
-    private static void welcome(Socket socket) throws IOException {
+    private static void welcome(Socket socket, int level) throws IOException {
         socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         DataInputStream in = new DataInputStream(socket.getInputStream());
         assertThat(in.readNBytes(SocketLink.PREFACE.length)).isEqualTo(SocketLink.PREFACE);
@@ -307,6 +308,7 @@ final class LinkLifeTest {
                                 LinkWelcome.newBuilder()
                                         .setProtocol(ProtocolVersions.ours())
                                         .setWorkerId("quiet")
+                                        .setLevel(level)
                                         .setCodec(HiddenCodecMessage.HIDDEN_CODEC_F16))
                         .build()
                         .toByteArray();

@@ -452,19 +452,6 @@ final class LinkSchedulerTest {
         }
     }
 
-    @Test
-    void anOlderPeerGetsWholeMessagesThatItKnows() {
-        Link link = link();
-        link.scheduler.onConnected(LinkLevel.BASIC);
-
-        link.sendPrompt(1, 3);
-        link.send(new StageMessage.DraftsLost(id(1), 1, 1));
-        runUntil(events::isEmpty);
-
-        assertThat(link.received).hasSize(3).allMatch(Frames.class::isInstance);
-        assertThat(link.pieces).isEqualTo(3);
-    }
-
     @ParameterizedTest
     @CsvSource({"20, 15", "0.5, 15", "20, 100"})
     void onlyAcknowledgedPrefillCountsAsDelivering(double rate, long oneWayMillis) {

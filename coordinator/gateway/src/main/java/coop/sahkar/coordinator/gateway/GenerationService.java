@@ -112,7 +112,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
         }
     }
 
-    /** Returns the service whose methods older coordinators lack. */
+    /** Returns the service for requests with {@code served_by} or images. */
     BindableService restricted() {
         return new RestrictedGenerationGrpc.RestrictedGenerationImplBase() {
             @Override

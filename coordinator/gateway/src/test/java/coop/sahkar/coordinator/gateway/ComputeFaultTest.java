@@ -22,17 +22,13 @@ class ComputeFaultTest {
 
     private final GatewayFixture fixture = SERVER.get();
 
-    /** The last two are what released workers report. */
     static List<Problem> faults() {
         return List.of(
                 FAULT,
                 ComputeFaults.inFrame("It sent NaN."),
                 Problem.of(
-                        Problem.Kind.PROTOCOL,
-                        "A frame from position 0 on carries hidden states that are no numbers."),
-                Problem.of(
                         Problem.Kind.INTERNAL,
-                        "Worker a could not compute positions 0 to 7: the model's output for position 7 is not a number; its weights, or the stages before, are damaged"));
+                        "Worker a could not compute positions 0 to 7: the model's output for position 7 is not a number; its weights or an upstream stage are damaged"));
     }
 
     private void failing(String worker, Problem problem) {

@@ -98,13 +98,6 @@ class LeavingHeadTest {
         endTurn(third);
     }
 
-    @Test
-    void aSuccessorOfAnOlderReleaseTakesOverUnprepared() {
-        successor.supportsStandby = false;
-        Caller.Streaming stream = startTurnAndLeave();
-        fixture.advanceUntil(0, () -> !successor.requests.isEmpty());
-        assertThat(stream.allLines()).anyMatch(line -> line.contains("from b"));
-    }
 
     @Test
     void aSuccessorWhoseRoundsKeepFailingTakesOverUnprepared() {

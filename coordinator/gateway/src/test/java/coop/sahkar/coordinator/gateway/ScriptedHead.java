@@ -216,8 +216,6 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
     public final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
     final List<Call> calls = new CopyOnWriteArrayList<>();
 
-    /** False for a head of an older release. The test ends each standby call by itself. */
-    volatile boolean supportsStandby = true;
 
     final List<RunRequest> standbyRequests = new CopyOnWriteArrayList<>();
     final List<Call> standbyCalls = new CopyOnWriteArrayList<>();
@@ -273,18 +271,16 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
 
     @Override
     public void runStandby(RunRequest request, StreamObserver<GenerationEvent> observer) {
-        if (supportsStandby) {
+        
             standbyCalls.add(new Call((ServerCallStreamObserver<GenerationEvent>) observer));
             standbyRequests.add(request);
-        } else {
-            super.runStandby(request, observer);
-        }
     }
 
     @Override
     public void probe(HeadProbe request, StreamObserver<HeadProbeAnswer> observer) {
         if (!frozen) {
-            super.probe(request, observer);
+            observer.onNext(HeadProbeAnswer.getDefaultInstance());
+observer.onCompleted();
         }
     }
 

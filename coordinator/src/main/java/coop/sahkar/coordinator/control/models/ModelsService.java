@@ -169,8 +169,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         } catch (LogFormatException e) {
             throw failure(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage()));
         }
-        // Validate before proposing: an older coordinator could not even parse some invalid
-        // entries.
+        // Validate before proposing: a coordinator could not even parse some invalid entries.
         Optional<String> problem = ManifestRules.validate(manifest, log.state().cluster().level());
         if (problem.isPresent()) {
             throw failure(Status.INVALID_ARGUMENT, problem.get());

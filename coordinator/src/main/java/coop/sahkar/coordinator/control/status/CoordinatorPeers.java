@@ -126,11 +126,6 @@ public final class CoordinatorPeers implements AutoCloseable {
         return log.isLeader();
     }
 
-    /** False if this is the leader. */
-    public boolean mayForwardToLeader() {
-        return !log.isLeader();
-    }
-
     /** Like {@link #reach}; also empty during an election, and on the leader. */
     public Optional<Peer> reachLeader() {
         return reach(log.leaderId()).filter(peer -> peer.description().getLeader());

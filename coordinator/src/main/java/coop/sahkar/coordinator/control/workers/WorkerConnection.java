@@ -241,7 +241,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    /** True for {@code --relay never}, and for a worker that is too old to use a relay. */
+    /** True for {@code --relay never}. */
     synchronized boolean refusesRelay() {
         return relayMode != RelayWish.RELAY_WISH_AUTO && relayMode != RelayWish.RELAY_WISH_ALWAYS;
     }
@@ -443,7 +443,7 @@ final class WorkerConnection implements StreamObserver<WorkerMessage> {
         }
     }
 
-    /** The random number of the worker's process; 0 for an older worker. */
+    /** The random number of the worker's process. */
     synchronized long instance() {
         return instance;
     }

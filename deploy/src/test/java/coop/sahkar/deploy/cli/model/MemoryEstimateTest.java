@@ -61,8 +61,8 @@ class MemoryEstimateTest {
     }
 
     @Test
-    void anOlderCoordinatorGetsAComparisonOfMemory() throws Exception {
-        Server older =
+    void aServerThatCannotPlanGetsAComparisonOfMemory() throws Exception {
+        Server server =
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
                         .addService(new ModelsGrpc.ModelsImplBase() {})
@@ -73,7 +73,7 @@ class MemoryEstimateTest {
             List<String> notes = new ArrayList<>();
             FitClient client =
                     new FitClient(
-                            List.of(CoordinatorAddress.parse("127.0.0.1:" + older.getPort())),
+                            List.of(CoordinatorAddress.parse("127.0.0.1:" + server.getPort())),
                             Transport.OPEN,
                             _ -> "",
                             pool.build(),
@@ -83,12 +83,9 @@ class MemoryEstimateTest {
                     .containsPattern("Qwen3-8B .* 4096 +fits")
                     .containsPattern("gpt-oss-120b .* needs 4\\d.\\d GiB more")
                     .doesNotContain("~");
-            assertThat(notes)
-                    .singleElement()
-                    .asString()
-                    .contains("too old", "only totals of memory");
+            assertThat(notes).singleElement().asString().contains("only totals of memory");
         } finally {
-            older.shutdownNow();
+            server.shutdownNow();
         }
     }
 }

@@ -7,6 +7,7 @@ import coop.sahkar.model.store.piece.ShardKey;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.Collections;
 import java.util.List;
 import java.util.Set;
@@ -15,7 +16,7 @@ import org.junit.jupiter.api.Test;
 class DonorDiskTest {
     private static final long GB = 1_000_000_000;
     private static final ModelFootprint MODEL =
-            new ModelFootprint(
+            FootprintFixture.of(
                     Collections.nCopies(20, GB), 0, 0, false, 0, 1, ShardBuffers.of(1, 1, 1));
 
     private final DonorDisk disk = new DonorDisk(10 * GB, GB);

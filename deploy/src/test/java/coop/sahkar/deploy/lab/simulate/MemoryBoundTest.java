@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import java.util.Collections;
 import java.util.List;
 import java.util.stream.LongStream;
@@ -18,7 +19,7 @@ class MemoryBoundTest {
      * GB.
      */
     private static final ModelFootprint MODEL =
-            new ModelFootprint(
+            FootprintFixture.of(
                     Collections.nCopies(4, 10 * GB),
                     5 * GB,
                     0,

@@ -12,17 +12,15 @@ public final class ModelStates {
 
     /** Returns ready, loading, on_demand or unavailable. */
     public static String label(ModelStatus model) {
-        return label(model.getState(), model.getReady());
+        return label(model.getState());
     }
 
-    /** Older coordinators only say whether a model is ready. */
-    public static String label(ModelState state, boolean ready) {
+    public static String label(ModelState state) {
         return switch (state) {
             case MODEL_STATE_READY -> "ready";
             case MODEL_STATE_LOADING -> "loading";
             case MODEL_STATE_ON_DEMAND -> "on_demand";
-            case MODEL_STATE_UNAVAILABLE -> "unavailable";
-            case MODEL_STATE_UNSPECIFIED, UNRECOGNIZED -> ready ? "ready" : "unavailable";
+            case MODEL_STATE_UNAVAILABLE, MODEL_STATE_UNSPECIFIED, UNRECOGNIZED -> "unavailable";
         };
     }
 

@@ -131,11 +131,7 @@ public final class StatusFields {
         fields.put("fault", model.getFault());
         fields.put("move", Moves.fields(model));
         fields.put("layout", ModelLayouts.fields(model, UnaryOperator.identity()));
-        fields.put(
-                "state",
-                ModelStates.label(
-                        model.getState(),
-                        model.getExplanation().isEmpty() && model.getFault().isEmpty()));
+        fields.put("state", ModelStates.label(model.getState()));
         fields.put("pinned", model.getPinned());
         fields.put("vision", model.getVision());
         fields.put("coordinator_has_copy", model.getCopy().getComplete());

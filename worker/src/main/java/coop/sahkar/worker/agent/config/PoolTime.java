@@ -24,8 +24,8 @@ public final class PoolTime implements Time {
     }
 
     /**
-     * Records a coordinator's time; 0, which older coordinators send, changes nothing. The earliest
-     * applies, so that one coordinator with a fast clock cannot expire the others' tickets.
+     * Records a coordinator's time; 0 changes nothing. The earliest applies, so that one
+     * coordinator with a fast clock cannot expire the others' tickets.
      */
     public synchronized void synchronize(String coordinator, long unixMillis) {
         if (unixMillis > 0) {

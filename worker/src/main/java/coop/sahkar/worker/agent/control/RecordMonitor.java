@@ -102,7 +102,7 @@ public final class RecordMonitor implements AutoCloseable {
             return response.hasCheckpoint();
         } catch (StatusRuntimeException e) {
             LOG.debug("{} returned no checkpoint: {}", coordinator, e.getStatus().getCode());
-            return e.getStatus().getCode() == Status.Code.UNIMPLEMENTED;
+            return false;
         } catch (IllegalArgumentException e) {
             LOG.warn(
                     "The public record of {} cannot be checked ({}); run 'sahkar record verify'",

@@ -67,7 +67,7 @@ public final class BatchSizer {
         cost.record(rows.count(), positions / rows.count(), nanos);
     }
 
-    /** Records a survey's result, unless a worker of an older release has dropped a part of it. */
+    /** Records a survey's result, if it has a hop for each stage. */
     public void onSurvey(List<RouteStage> route, List<HopCost> hops) {
         for (int i = 0; hops.size() == route.size() && i < hops.size(); i++) {
             surveyed.putLast(route.get(i), hops.get(i));

@@ -60,7 +60,7 @@ public final class CreditWindow {
     }
 
     /** Forgets the rows that were sent: the receiver has dropped them, or grants no credit. */
-    public void clear() {
+    void clear() {
         outstanding.clear();
         outstandingBytes = 0;
     }

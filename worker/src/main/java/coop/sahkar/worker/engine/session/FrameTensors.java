@@ -1,7 +1,6 @@
 package coop.sahkar.worker.engine.session;
 
 import coop.sahkar.proto.ComputeFaults;
-import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
@@ -32,18 +31,11 @@ public final class FrameTensors {
             return null;
         }
         RouteStage sender = session.ticket().stages().get(session.index() - 1);
-        // Only older releases put non-finite values into an F16 frame.
-        String advice =
-                frame.codec() == HiddenCodec.F16
-                        ? " They may have overflowed F16: upgrade that worker, or start it with --codec F32."
-                        : "";
+
         return ComputeFaults.inFrame(
-                "Worker %s produced NaN or infinite hidden states in layers %d to %d.%s"
+                "Worker %s produced NaN or infinite hidden states in layers %d to %d."
                         .formatted(
-                                sender.workerId(),
-                                sender.span().first(),
-                                sender.span().end() - 1,
-                                advice));
+                                sender.workerId(), sender.span().first(), sender.span().end() - 1));
     }
 
     private static @Nullable String formatError(Frame frame, StageShape shape, int maxPositions) {

@@ -28,8 +28,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A stage's sessions and their KV cache reservations. On admission a session reserves one sequence,
  * and KV cells for its tokens and an allowance; the reservation then {@linkplain #grow grows}. A
- * route with an older worker reserves every position that its ticket allows. Cached sessions
- * reserve nothing.
+ * ticket without expected tokens reserves every position that it allows. Cached sessions reserve
+ * nothing.
  *
  * <p>A cached session is in the KV cache (resident), in memory or on disk. llama.cpp's cost per
  * token grows with the cells in use, so a finished session is offloaded at once if memory is free.

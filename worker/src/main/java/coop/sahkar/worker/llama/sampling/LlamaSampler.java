@@ -1,5 +1,6 @@
 package coop.sahkar.worker.llama.sampling;
 
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.llama.binding.SamplerBindings;
@@ -207,9 +208,8 @@ public final class LlamaSampler implements TokenSampler {
     private void fill(MemorySegment logits, int position, Prefilter prefilter) {
         if (!candidates.fill(logits, prefilter, adjusted)) {
             throw new IllegalStateException(
-                    "the model's output for position "
-                            + position
-                            + " is not a number; its weights or an upstream stage are damaged");
+                    "the model's output for position %d %s or an upstream stage are damaged"
+                            .formatted(position, ComputeFaults.NAN_LOGITS));
         }
     }
 

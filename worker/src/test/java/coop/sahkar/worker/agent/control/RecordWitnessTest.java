@@ -124,7 +124,7 @@ class RecordWitnessTest {
     }
 
     @Test
-    void theMonitorChecksOnAttachingAndHourlyAndToleratesOlderCoordinators() throws IOException {
+    void theMonitorChecksOnAttachingAndHourly() throws IOException {
         AtomicInteger calls = new AtomicInteger();
         var service =
                 new PublicRecordGrpc.PublicRecordImplBase() {
@@ -133,12 +133,10 @@ class RecordWitnessTest {
                             GetCheckpointRequest request,
                             StreamObserver<GetCheckpointResponse> out) {
                         int call = calls.incrementAndGet();
-                        if (call == 1 || call == 3) {
-                            out.onError(
-                                    (call == 1 ? Status.UNAVAILABLE : Status.UNIMPLEMENTED)
-                                            .asException());
-                        } else {
-                            out.onNext(respond(call == 2 ? "ab" : "axc", request));
+                        if (call == 1) {
+out.onError(Status.UNAVAILABLE.asException());
+} else {
+                            out.onNext(respond(call <= 3 ? "ab" : "axc", request));
                             out.onCompleted();
                         }
                     }

@@ -9,6 +9,7 @@ import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.LayerBytes;
 import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.memory.MtpProfile;
+import coop.sahkar.testing.FootprintFixture;
 import coop.sahkar.worker.agent.config.GpuOffload;
 import coop.sahkar.worker.llama.binding.Gpu;
 import coop.sahkar.worker.llama.binding.WeightPlacement;
@@ -27,7 +28,7 @@ class GpuPlanTest {
 
     /** About gpt-oss-20b: 450 MB per layer, of which 420 MB are experts. */
     private static final ModelFootprint MODEL =
-            new ModelFootprint(
+            FootprintFixture.of(
                     Collections.nCopies(LAYERS, 450 * MB),
                     600 * MB,
                     600 * MB,

@@ -6,6 +6,7 @@ import coop.sahkar.proto.ShardBuffers;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.memory.KvMode;
 import coop.sahkar.proto.memory.ModelFootprint;
+import coop.sahkar.testing.FootprintFixture;
 import coop.sahkar.worker.llama.LoadTest;
 import java.util.Collections;
 import org.junit.jupiter.api.Test;
@@ -15,7 +16,7 @@ class ShardSizeTest {
     private static final long KV_BYTES = LAYERS * 4096L;
     private static final int CELLS = 65_536;
     private static final ModelFootprint ESTIMATE =
-            new ModelFootprint(
+            FootprintFixture.of(
                     Collections.nCopies(LAYERS, 1L << 30),
                     1L << 29,
                     1L << 29,

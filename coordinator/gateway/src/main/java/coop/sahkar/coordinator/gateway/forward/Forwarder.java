@@ -325,7 +325,7 @@ public final class Forwarder implements AutoCloseable {
             if (location != Location.LEADER
                     || call.isCancelled()
                     || time.monotonicMillis() >= deadline
-                    || !Objects.requireNonNull(peers).mayForwardToLeader()) {
+                    || Objects.requireNonNull(peers).isLeader()) {
                 return false;
             }
             time.park(RETRY_MILLIS, TimeUnit.MILLISECONDS);

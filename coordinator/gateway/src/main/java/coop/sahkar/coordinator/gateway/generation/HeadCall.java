@@ -150,15 +150,14 @@ public final class HeadCall implements ClientResponseObserver<RunRequest, Genera
         probe.start();
     }
 
-    /** Receives the probe's result. A head that does not implement the RPC is alive. */
+    /** Receives the probe's result. */
     private record ProbeObserver(LivenessProbe probe) implements StreamObserver<HeadProbeAnswer> {
         @Override
         public void onNext(HeadProbeAnswer response) {}
 
         @Override
         public void onError(Throwable failure) {
-            Status.Code code = Status.fromThrowable(failure).getCode();
-            probe.complete(code == Status.Code.UNIMPLEMENTED);
+            probe.complete(false);
         }
 
         @Override

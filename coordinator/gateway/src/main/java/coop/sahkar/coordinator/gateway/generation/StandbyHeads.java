@@ -76,7 +76,7 @@ final class StandbyHeads {
         standby.pending = null;
         if (standby.call != null
                 && now() - standby.lastEventMillis > runner.timeouts().firstTokenMillis()) {
-            standby.fail(1);
+            standby.fail();
         }
         if (standby.failures >= MAX_FAILURES) {
             return true;
@@ -244,12 +244,12 @@ final class StandbyHeads {
                                 target.requestedAtMillis(),
                                 target.cacheMillis()));
             } catch (IllegalArgumentException | IllegalStateException unreachable) {
-                fail(1);
+                fail();
             }
         }
 
-        void fail(int count) {
-            failures += count;
+        void fail() {
+failures++;
             tokens = 0;
             endedTurnCached = false;
             pending = null;
@@ -273,7 +273,7 @@ final class StandbyHeads {
                 }
                 lastEventMillis = now();
                 if (event.hasFailed()) {
-                    fail(1);
+                    fail();
                 } else if (event.hasFinished()) {
                     endRound();
                     startPending();
@@ -287,7 +287,7 @@ final class StandbyHeads {
         public void onClose(HeadCall source, Status status) {
             synchronized (StandbyHeads.this) {
                 if (source.equals(call)) {
-                    fail(status.getCode() == Status.Code.UNIMPLEMENTED ? MAX_FAILURES : 1);
+                    fail();
                 }
             }
         }

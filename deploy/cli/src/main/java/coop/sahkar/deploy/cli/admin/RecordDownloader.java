@@ -43,10 +43,7 @@ record RecordDownloader(ManagedChannel channel, String key) {
                 access.transport(),
                 channel -> task.apply(new RecordDownloader(channel, access.key())),
                 (address, status) ->
-                        status.getCode() == Status.Code.UNIMPLEMENTED
-                                ? "The coordinator at %s has no public record; ask its operator to upgrade it."
-                                        .formatted(address)
-                                : "The coordinator at %s cannot return the record: %s"
+                         "The coordinator at %s cannot return the record: %s"
                                         .formatted(address, SpokenStatus.of(status)));
     }
 
@@ -62,7 +59,7 @@ record RecordDownloader(ManagedChannel channel, String key) {
         if (!response.hasCheckpoint()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "This pool has no public record. One starts when all coordinators are upgraded; if it had one before, ask its operators why it is gone.");
+                    "This pool has no public record; ask its operators why it is gone.");
         }
         try {
             return Checkpoint.fromWire(response.getCheckpoint());

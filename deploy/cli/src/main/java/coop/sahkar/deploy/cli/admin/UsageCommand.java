@@ -48,7 +48,7 @@ public final class UsageCommand extends Subcommand {
         return ExitCode.OK;
     }
 
-    /** Skips a coordinator that cannot forward the call, such as one of an older release. */
+    /** Skips a coordinator that cannot reach the leader. */
     private List<AccountUsage> fetch() {
         AtomicBoolean lacksLeader = new AtomicBoolean();
         try {

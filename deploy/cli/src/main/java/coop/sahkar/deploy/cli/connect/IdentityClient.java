@@ -17,7 +17,6 @@ import coop.sahkar.proto.v1.ShareCaKeyRequest;
 import coop.sahkar.proto.v1.TokenReply;
 import coop.sahkar.proto.v1.TokenRequest;
 import io.grpc.Channel;
-import io.grpc.Status;
 import io.grpc.stub.AbstractStub;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
@@ -140,10 +139,7 @@ public record IdentityClient(List<CoordinatorAddress> coordinators, NodeMembersh
                                 stubs.apply(channel)
                                         .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS)),
                 (address, status) ->
-                        status.getCode() == Status.Code.UNIMPLEMENTED
-                                ? "The coordinator at %s runs an older release; upgrade it first."
-                                        .formatted(address)
-                                : "The coordinator at %s rejected the request: %s."
-                                        .formatted(address, SpokenStatus.of(status)));
+                        "The coordinator at %s rejected the request: %s."
+                                .formatted(address, SpokenStatus.of(status)));
     }
 }

@@ -382,8 +382,8 @@ public final class Diagnosis {
         if (reason.contains(" failed with ")) {
             return "sahkar doctor, on that worker's machine";
         }
-        // Older coordinators write "away".
-        if (reason.contains(", is offline") || reason.contains(", is away")) {
+
+        if (reason.contains(", is offline")) {
             return "start that worker again, or another: sahkar worker";
         }
         boolean inProgress =

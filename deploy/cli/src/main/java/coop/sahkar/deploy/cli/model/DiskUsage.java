@@ -37,12 +37,6 @@ final class DiskUsage {
                     .forEach((id, bytes) -> rows.add(new Row(name, id, "layers", bytes)));
             if (!worker.getPresent()) {
                 notes.add(name + " is offline, and deletes removed models when it returns.");
-            } else if (worker.getStoredBytesCount() == 0
-                    && worker.getShardsList().stream()
-                            .anyMatch(shard -> shard.getBytesDone() > 0)) {
-                notes.add(
-                        name
-                                + " runs an older release, which neither reports nor deletes its files; upgrade it.");
             }
         }
         for (ModelCoverage model : status.getModelsList()) {

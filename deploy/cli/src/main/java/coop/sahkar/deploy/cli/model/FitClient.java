@@ -146,11 +146,9 @@ record FitClient(
                                         .withDeadlineAfter(timeoutSeconds, TimeUnit.SECONDS)));
             } catch (StatusRuntimeException e) {
                 reason =
-                        e.getStatus().getCode() == Status.Code.UNIMPLEMENTED
-                                ? "the coordinator is too old; upgrade it"
-                                : isDenied(e.getStatus())
-                                        ? "it needs a member's key in SAHKAR_API_KEY"
-                                        : SpokenStatus.of(e.getStatus()).replaceFirst("\\.$", "");
+                        isDenied(e.getStatus())
+                                ? "it needs a member's key in SAHKAR_API_KEY"
+                                : SpokenStatus.of(e.getStatus()).replaceFirst("\\.$", "");
                 if (e.getStatus().getCode() == Status.Code.DEADLINE_EXCEEDED) {
                     break;
                 }

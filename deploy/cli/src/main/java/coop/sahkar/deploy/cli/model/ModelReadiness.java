@@ -4,8 +4,6 @@ import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.process.CommandFailure;
 import coop.sahkar.base.process.ExitCode;
 import coop.sahkar.client.CoordinatorAddress;
-import coop.sahkar.client.InferenceClient;
-import coop.sahkar.client.InferenceException;
 import coop.sahkar.deploy.cli.connect.PoolCalls;
 import coop.sahkar.deploy.cli.connect.PoolOptions;
 import coop.sahkar.deploy.cli.model.LayerCoverage.Layers;
@@ -150,24 +148,18 @@ final class ModelReadiness {
 
     /** States a published model's measured memory, if any, and its context if it fits. */
     static void describe(PoolOptions pool, String modelId, Consumer<String> note) {
-        try (InferenceClient client = pool.client()) {
+        try {
             ModelCoverage model =
                     coverage(
                             PoolCalls.status(pool.addresses(), pool.publisherTransport()), modelId);
             ModelStates.loadTestMemory(model).ifPresent(note);
             if (ModelStates.hasReducedContext(model)) {
                 note.accept(MemoryEstimate.reducedContext(model));
-                return;
+            } else if (model.getContextLength() > 0
+                    && model.getState() != ModelState.MODEL_STATE_UNAVAILABLE) {
+                note.accept("Its context is %d tokens.".formatted(model.getContextLength()));
             }
-            // The status of older coordinators has no context length.
-            client.models().stream()
-                    .filter(listed ->
-                            listed.id().equals(modelId)
-                                    && model.getState() != ModelState.MODEL_STATE_UNAVAILABLE)
-                    .findFirst()
-                    .map(listed -> "Its context is %d tokens.".formatted(listed.contextLength()))
-                    .ifPresent(note);
-        } catch (CommandFailure | InferenceException _) {
+        } catch (CommandFailure _) {
             // The model is published all the same.
         }
     }

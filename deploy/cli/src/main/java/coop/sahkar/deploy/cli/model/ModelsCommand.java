@@ -694,7 +694,7 @@ public final class ModelsCommand extends Subcommand {
                 "context_missing_bytes",
                 ModelStates.hasReducedContext(coverage) ? coverage.getContextMissingBytes() : 0);
         fields.put("ready", model.ready());
-        fields.put("state", ModelStates.label(coverage.getState(), model.ready()));
+        fields.put("state", ModelStates.label(coverage.getState()));
         fields.put("pinned", coverage.getPinned());
         fields.put("vision", model.vision());
         fields.put("needed_bytes", coverage.getNeededBytes());

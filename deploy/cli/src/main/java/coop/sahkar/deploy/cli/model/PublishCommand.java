@@ -206,7 +206,7 @@ public final class PublishCommand extends Subcommand {
             note("%s as %s".formatted(result, published.modelId()));
             if (serve && !published.isRelayed()) {
                 note(
-                        "No coordinator relays this download (older versions cannot), so workers must reach %s directly."
+                        "No coordinator relays this download, so workers must reach %s directly."
                                 .formatted(published.sources().getFirst()));
                 hintsWithoutRelay.forEach(this::note);
             }

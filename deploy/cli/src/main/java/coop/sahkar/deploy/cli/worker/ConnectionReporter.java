@@ -67,7 +67,7 @@ final class ConnectionReporter {
     /**
      * Records a lost connection or a failed attempt to attach.
      *
-     * @param error the error message, which may quote an older coordinator
+     * @param error the error message, which may quote a library's
      */
     synchronized void onDetached(String coordinator, String error, DetachCause detach) {
         String reason = NetworkErrors.rewrite(error);

@@ -58,12 +58,6 @@ final class VirtualRing {
         return Optional.ofNullable(links.get(from.id + ">" + toId));
     }
 
-    /** Workers of older releases neither grant nor understand credit. */
-    boolean supportsCredit(VirtualWorker from, String toId) {
-        VirtualWorker to = world.worker(toId);
-        return from.isCurrentRelease && (to == null || to.isCurrentRelease);
-    }
-
     long outboundBytes(VirtualWorker worker) {
         return links.values().stream()
                 .filter(link -> link.from == worker)

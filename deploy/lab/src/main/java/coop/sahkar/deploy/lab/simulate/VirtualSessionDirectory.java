@@ -65,11 +65,6 @@ final class VirtualSessionDirectory implements Links {
     }
 
     @Override
-    public boolean supportsCredit(RouteStage to) {
-        return ring.supportsCredit(worker, to.workerId());
-    }
-
-    @Override
     public boolean isDelivering(RouteStage to) {
         return ring.find(worker, to.workerId()).filter(VirtualLink::isDelivering).isPresent();
     }

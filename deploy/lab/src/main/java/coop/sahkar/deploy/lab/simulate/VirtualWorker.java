@@ -44,9 +44,6 @@ final class VirtualWorker {
     final String id;
     final Hardware hardware;
 
-    /** Whether it grants and understands credit. */
-    final boolean isCurrentRelease;
-
     final VirtualUplink uplink = new VirtualUplink();
 
     private final World world;
@@ -76,15 +73,11 @@ final class VirtualWorker {
     private long startedMillis;
     private boolean hasAssignment;
 
-    VirtualWorker(
-            String id,
-            Hardware hardware,
-            boolean isCurrentRelease,
-            World world,
-            SeededRandom random) {
+    VirtualWorker(String id, Hardware hardware, World world, SeededRandom random) {
+
         this.id = id;
         this.hardware = hardware;
-        this.isCurrentRelease = isCurrentRelease;
+
         this.world = world;
         this.random = random;
         this.directory = new VirtualSessionDirectory(this, world.ring());

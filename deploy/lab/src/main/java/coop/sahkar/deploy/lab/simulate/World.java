@@ -54,15 +54,6 @@ final class World {
     private final SeededRandom joinRandom;
     private final SeededRandom requestRandom;
 
-    /**
-     * A separate random stream for worker capabilities, so that they do not perturb the rest of the
-     * run.
-     */
-    private final SeededRandom capabilityRandom;
-
-    /** Whether some workers run an older release. */
-    private final boolean mixedVersions;
-
     /** Whether every model is sharded across all workers of a small pool. */
     private final boolean shardAcrossAll;
 
@@ -94,7 +85,7 @@ final class World {
         this.gapMonitor = new GapMonitor(this);
         this.joinRandom = random.split();
         this.requestRandom = random.split();
-        this.capabilityRandom = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 3);
+        SeededRandom layoutRandom = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 3);
         this.publishers =
                 new VirtualPublishers(
                         this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 4));
@@ -103,9 +94,9 @@ final class World {
                         this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 5));
         RealSize size = scenario.realSize();
         this.agent = size == null ? null : new VirtualAgent(this, size, requestRandom);
-        this.mixedVersions = capabilityRandom.happens(0.3) && size == null;
+        var _ = layoutRandom.happens(0.3); // The seeds that tests pin depend on this draw.
         this.shardAcrossAll =
-                capabilityRandom.happens(0.5) && scenario.workers() <= MAX_SHARD_ALL_WORKERS;
+                layoutRandom.happens(0.5) && scenario.workers() <= MAX_SHARD_ALL_WORKERS;
         for (int i = 1; i <= scenario.coordinators(); i++) {
             String id = "coordinator-" + i;
             VirtualLog.Replica replica = log.replica(id);
@@ -326,13 +317,8 @@ final class World {
         String digits = Integer.toString(100_000 + joined++).substring(1);
         RealSize size = scenario.realSize();
         Hardware hardware = size == null ? Hardware.random(joinRandom) : size.hardware(joinRandom);
-        VirtualWorker worker =
-                new VirtualWorker(
-                        "w" + digits,
-                        hardware,
-                        !(mixedVersions && capabilityRandom.happens(0.3)),
-                        this,
-                        joinRandom.split());
+        VirtualWorker worker = new VirtualWorker("w" + digits, hardware, this, joinRandom.split());
+
         for (VirtualCoordinator coordinator : coordinators) {
             worker.control()
                     .add(new ControlPath(worker, coordinator, scheduler, joinRandom.split()));

@@ -62,7 +62,7 @@ public final class PublisherRelay implements AutoCloseable {
     /**
      * Sends the offer to these coordinators and to those they name, and waits for their replies.
      *
-     * @return whether a coordinator has accepted it; older versions do not
+     * @return whether a coordinator has accepted it
      */
     public boolean start(List<String> coordinators) throws InterruptedException {
         add(coordinators);
