@@ -3,9 +3,10 @@ package coop.sahkar.worker.ring;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import coop.sahkar.proto.Limits;
+import io.grpc.netty.shaded.io.netty.buffer.ByteBuf;
+import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,9 +20,8 @@ public final class MessageFramer {
 
     private static final int DEFAULT_CAPACITY = 64 * 1024;
 
-    private byte[] buffer = new byte[DEFAULT_CAPACITY];
-    private int readIndex;
-    private int writeIndex;
+    /** On the heap, so it needs no release. */
+    private ByteBuf buffer = Unpooled.buffer(DEFAULT_CAPACITY);
 
     /**
      * Writes a length-prefixed message into {@code target}, which must be large enough.
@@ -39,37 +39,23 @@ public final class MessageFramer {
         }
     }
 
-    /** Returns space for the next bytes; call {@link #commit} with the number written. */
-    public ByteBuffer reserve(int count) {
-        if (readIndex == writeIndex
-                && buffer.length > DEFAULT_CAPACITY
+    /** Adds received bytes. */
+    public void append(ByteBuf bytes) {
+        int count = bytes.readableBytes();
+        if (!buffer.isReadable()
+                && buffer.capacity() > DEFAULT_CAPACITY
                 && count <= DEFAULT_CAPACITY) {
-            buffer = new byte[DEFAULT_CAPACITY];
-            readIndex = 0;
-            writeIndex = 0;
+            buffer = Unpooled.buffer(DEFAULT_CAPACITY);
+        } else if (!buffer.isWritable(count)) {
+            buffer.discardReadBytes();
         }
-        if (buffer.length - writeIndex < count) {
-            byte[] target =
-                    writeIndex - readIndex + count > buffer.length
-                            ? new byte[Math.max(2 * buffer.length, writeIndex - readIndex + count)]
-                            : buffer;
-            System.arraycopy(buffer, readIndex, target, 0, writeIndex - readIndex);
-            writeIndex -= readIndex;
-            readIndex = 0;
-            buffer = target;
-        }
-        return ByteBuffer.wrap(buffer, writeIndex, count);
-    }
-
-    /** Marks this many reserved bytes as written. */
-    public void commit(int count) {
-        writeIndex += count;
+        buffer.writeBytes(bytes);
     }
 
     /** The next complete message, or null if more bytes are needed. */
     public byte @Nullable [] next() throws LinkViolation {
-        while (writeIndex - readIndex >= HEADER_BYTES) {
-            int length = ByteBuffer.wrap(buffer, readIndex, HEADER_BYTES).getInt();
+        while (buffer.isReadable(HEADER_BYTES)) {
+            int length = buffer.getInt(buffer.readerIndex());
             if (length < 0 || length > Limits.MAX_MESSAGE_BYTES) {
                 throw new LinkViolation(
                         "A message of %s bytes was announced; at most %d are allowed."
@@ -77,13 +63,14 @@ public final class MessageFramer {
                                         Integer.toUnsignedString(length),
                                         Limits.MAX_MESSAGE_BYTES));
             }
-            if (writeIndex - readIndex - HEADER_BYTES < length) {
+            if (!buffer.isReadable(HEADER_BYTES + length)) {
                 return null;
             }
-            int begin = readIndex + HEADER_BYTES;
-            readIndex = begin + length;
+            buffer.skipBytes(HEADER_BYTES);
             if (length > 0) {
-                return Arrays.copyOfRange(buffer, begin, readIndex);
+                byte[] message = new byte[length];
+                buffer.readBytes(message);
+                return message;
             }
         }
         return null;
@@ -91,7 +78,6 @@ public final class MessageFramer {
 
     /** Discards all buffered bytes. */
     void clear() {
-        readIndex = 0;
-        writeIndex = 0;
+        buffer.clear();
     }
 }

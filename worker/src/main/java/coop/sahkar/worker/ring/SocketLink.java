@@ -186,9 +186,7 @@ final class SocketLink extends ChannelDuplexHandler {
             synchronized (this) {
                 int skipped = Math.min(unreadPrefaceBytes, bytes.readableBytes());
                 unreadPrefaceBytes -= skipped;
-                int count = bytes.skipBytes(skipped).readableBytes();
-                bytes.readBytes(decoder.reserve(count));
-                decoder.commit(count);
+                decoder.append(bytes.skipBytes(skipped));
                 lastReadNanos = time.nanoTime();
                 if (ended) {
                     decoder.clear();

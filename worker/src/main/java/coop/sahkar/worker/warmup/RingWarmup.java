@@ -36,6 +36,7 @@ import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.StageMessage;
 import coop.sahkar.worker.stage.StageShape;
 import coop.sahkar.worker.stage.Vocabulary;
+import io.grpc.netty.shaded.io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
@@ -214,10 +215,7 @@ public final class RingWarmup {
                     RingMessageEncoder.toWire(
                             new AddressedMessage(message, to.span().first()), HiddenCodec.F32);
             MessageFramer.write(wire, wire.getSerializedSize(), out.clear());
-            out.flip();
-            int count = out.remaining();
-            receiver.decoder.reserve(count).put(out);
-            receiver.decoder.commit(count);
+            receiver.decoder.append(Unpooled.wrappedBuffer(out.flip()));
             receiver.receive(workerId);
         }
 

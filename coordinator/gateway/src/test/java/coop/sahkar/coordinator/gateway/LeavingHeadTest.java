@@ -98,7 +98,6 @@ class LeavingHeadTest {
         endTurn(third);
     }
 
-
     @Test
     void aSuccessorWhoseRoundsKeepFailingTakesOverUnprepared() {
         Caller.Streaming stream = startTurnAndLeave();

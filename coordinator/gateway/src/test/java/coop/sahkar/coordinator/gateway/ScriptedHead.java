@@ -216,7 +216,6 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
     public final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
     final List<Call> calls = new CopyOnWriteArrayList<>();
 
-
     final List<RunRequest> standbyRequests = new CopyOnWriteArrayList<>();
     final List<Call> standbyCalls = new CopyOnWriteArrayList<>();
 
@@ -271,16 +270,16 @@ public final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoClo
 
     @Override
     public void runStandby(RunRequest request, StreamObserver<GenerationEvent> observer) {
-        
-            standbyCalls.add(new Call((ServerCallStreamObserver<GenerationEvent>) observer));
-            standbyRequests.add(request);
+
+        standbyCalls.add(new Call((ServerCallStreamObserver<GenerationEvent>) observer));
+        standbyRequests.add(request);
     }
 
     @Override
     public void probe(HeadProbe request, StreamObserver<HeadProbeAnswer> observer) {
         if (!frozen) {
             observer.onNext(HeadProbeAnswer.getDefaultInstance());
-observer.onCompleted();
+            observer.onCompleted();
         }
     }
 

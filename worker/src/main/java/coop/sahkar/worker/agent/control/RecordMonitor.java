@@ -6,7 +6,6 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GetCheckpointResponse;
 import coop.sahkar.proto.v1.PublicRecordGrpc;
 import io.grpc.Channel;
-import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import java.io.IOException;
 import java.nio.file.Path;

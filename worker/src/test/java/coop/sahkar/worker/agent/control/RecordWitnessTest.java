@@ -134,8 +134,8 @@ class RecordWitnessTest {
                             StreamObserver<GetCheckpointResponse> out) {
                         int call = calls.incrementAndGet();
                         if (call == 1) {
-out.onError(Status.UNAVAILABLE.asException());
-} else {
+                            out.onError(Status.UNAVAILABLE.asException());
+                        } else {
                             out.onNext(respond(call <= 3 ? "ab" : "axc", request));
                             out.onCompleted();
                         }

@@ -249,7 +249,7 @@ final class StandbyHeads {
         }
 
         void fail() {
-failures++;
+            failures++;
             tokens = 0;
             endedTurnCached = false;
             pending = null;

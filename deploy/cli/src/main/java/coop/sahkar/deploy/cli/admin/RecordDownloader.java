@@ -43,8 +43,8 @@ record RecordDownloader(ManagedChannel channel, String key) {
                 access.transport(),
                 channel -> task.apply(new RecordDownloader(channel, access.key())),
                 (address, status) ->
-                         "The coordinator at %s cannot return the record: %s"
-                                        .formatted(address, SpokenStatus.of(status)));
+                        "The coordinator at %s cannot return the record: %s"
+                                .formatted(address, SpokenStatus.of(status)));
     }
 
     /**
