@@ -394,7 +394,10 @@ class AccountPagesIT extends InBrowser {
     private static String run(String key, String... command) throws Exception {
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().put("SAHKAR_API_KEY", key);
-        return new String(builder.start().getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        Process process = builder.start();
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        assertThat(process.waitFor()).as(output).isZero();
+        return output;
     }
 
     @Test
