@@ -207,7 +207,8 @@ const AI_SDK = [
   ['/v1/responses', ['input, instructions', 'stream', 'item_reference'], async () => {
     const first = await generateText({ ...respondBySdk, system: 'Be kind.' });
     assert.ok(first.text.length > 0);
-    const next = (said) => streamText({ ...respondBySdk, include: { requestBody: true }, messages: [...messages, ...said, ...messages] });
+    const logged = { ...respondBySdk, include: { requestBody: true } };
+    const next = (said) => streamText({ ...logged, messages: [...messages, ...said, ...messages] });
     const referring = next(first.response.messages);
     const text = (await all(referring.textStream)).join('');
     assert.match(JSON.stringify((await referring.request).body), /item_reference/);

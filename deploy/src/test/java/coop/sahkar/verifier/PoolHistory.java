@@ -15,9 +15,11 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Member;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
@@ -150,7 +152,8 @@ final class PoolHistory {
                 text,
                 SigningKey.encode(
                         sign(SigningKey.ALGORITHM, key, text.getBytes(StandardCharsets.UTF_8))),
-                nowMillis);
+                nowMillis,
+                DeviceLabels.Kind.DEVICE);
     }
 
     Command proposal(String id, String author, Motion motion, Proposal.Change... changes) {
@@ -165,7 +168,8 @@ final class PoolHistory {
                         new TreeMap<>(),
                         Optional.empty(),
                         motion,
-                        Optional.empty()));
+                        Optional.empty()),
+                Optional.empty());
     }
 
     /** Builds a ballot, which is signed if the member has a device. */
@@ -191,7 +195,9 @@ final class PoolHistory {
                                 nowMillis,
                                 new TreeMap<>(payers),
                                 new TreeMap<>(workers),
-                                Work.NONE)));
+                                Work.NONE,
+                                ActivityHistory.EMPTY,
+                                new TreeMap<>())));
     }
 
     /** Signs any log with the key of this pool's coordinator. */

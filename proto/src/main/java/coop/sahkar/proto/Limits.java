@@ -96,11 +96,6 @@ public final class Limits {
     /** Tool calls in one message. */
     public static final int MAX_CALLS = 128;
 
-    /**
-     * Characters of a tool call id that all releases accept. This release also accepts longer ids.
-     */
-    public static final int MAX_CALL_ID = 256;
-
     /** Stop strings of one request. */
     public static final int MAX_STOPS = 256;
 

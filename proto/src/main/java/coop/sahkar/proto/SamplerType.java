@@ -71,7 +71,10 @@ public enum SamplerType {
         MIN_KEEP(null, whole(0, MAX_TOKENS).byDefault(0));
 
         private final @Nullable SamplerType sampler;
+
+        @SuppressWarnings("ImmutableEnumChecker") // a record of primitives
         private final Values values;
+
         private final String wireName;
 
         @SuppressWarnings("ImmutableEnumChecker") // an unmodifiable list

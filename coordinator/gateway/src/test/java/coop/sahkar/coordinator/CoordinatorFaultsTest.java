@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.core.GatewayOptions;
 import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.limits.QuotaRequest;
+import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.Role;
@@ -60,7 +61,11 @@ class CoordinatorFaultsTest extends TlsCoordinatorTest {
                                 .allowances()
                                 .acquire(
                                         new QuotaRequest(
-                                                UUID.randomUUID().toString(), "asha", 0, 0))
+                                                UUID.randomUUID().toString(),
+                                                "asha",
+                                                0,
+                                                0,
+                                                Workload.BATCH))
                                 .join();
                 return coordinator.accessControl().usage().get().orElseThrow().stream()
                         .anyMatch(used -> used.account().equals("asha"));

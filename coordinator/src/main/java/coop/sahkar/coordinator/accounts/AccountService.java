@@ -122,12 +122,6 @@ public final class AccountService extends AdminServiceBase {
         return assembly;
     }
 
-    /** Creates an API key with no {@code served_by} list other than an inherited one. */
-    public CreatedKey createKey(
-            Caller caller, String name, String role, String tier, String label) {
-        return createKey(caller, name, role, tier, label, Optional.empty());
-    }
-
     /**
      * Creates an API key.
      *

@@ -27,11 +27,6 @@ public record QuotaRequest(
         this(id, account, sessions, tokens, workload, false, false);
     }
 
-    /** Creates the quota of a batch request. */
-    public QuotaRequest(String id, String account, int sessions, long tokens) {
-        this(id, account, sessions, tokens, Workload.BATCH);
-    }
-
     public static QuotaRequest forSlot(String id, String account, Workload workload) {
         return new QuotaRequest(id, account, 1, 0, workload, true, false);
     }

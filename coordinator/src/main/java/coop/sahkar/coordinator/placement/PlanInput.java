@@ -82,16 +82,6 @@ public record PlanInput(
                 untuned);
     }
 
-    /** Creates an input with no leaving workers. */
-    public PlanInput(
-            List<PlanWorker> workers,
-            List<PlanModel> models,
-            Placement current,
-            int kvPositions,
-            int minKvPositions) {
-        this(workers, List.of(), models, current, kvPositions, minKvPositions);
-    }
-
     /** True if all workers have reported their state. */
     boolean allReporting() {
         return workers.stream().allMatch(PlanWorker::reporting);

@@ -92,34 +92,6 @@ public record PlanModel(
                 Workload.NONE);
     }
 
-    /** Creates a pinned model without a draft model or a session length limit. */
-    public PlanModel(
-            String id,
-            String name,
-            ModelFootprint footprint,
-            Cuts cuts,
-            LlamaRelease oldestRelease,
-            int minStages,
-            boolean hasSource,
-            long demand) {
-        this(
-                id,
-                name,
-                footprint,
-                cuts,
-                oldestRelease,
-                minStages,
-                hasSource,
-                demand,
-                UNLIMITED,
-                0,
-                false,
-                "",
-                Experts.NONE,
-                Absence.NONE,
-                Workload.NONE);
-    }
-
     /**
      * Returns the target KV cache size: the policy's size per shard, doubled until the longest
      * session fits.

@@ -52,11 +52,6 @@ public record Target(
      */
     public record ShortContext(int tokens, long missingBytes) {}
 
-    /** Returns the target for a pool whose models are all pinned. */
-    public static Target of(PlanInput input) {
-        return of(input, LoadOrder.EMPTY, NONE);
-    }
-
     /**
      * Returns the target. Pure.
      *

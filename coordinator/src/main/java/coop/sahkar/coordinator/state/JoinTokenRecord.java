@@ -13,10 +13,6 @@ import coop.sahkar.proto.tls.Role;
  */
 public record JoinTokenRecord(
         String hash, Role role, int usesLeft, long expiresAtMillis, String owner) {
-    /** Creates a token that is bound to no account. */
-    public JoinTokenRecord(String hash, Role role, int usesLeft, long expiresAtMillis) {
-        this(hash, role, usesLeft, expiresAtMillis, "");
-    }
 
     public JoinTokenRecord afterUse() {
         return new JoinTokenRecord(hash, role, usesLeft - 1, expiresAtMillis, owner);

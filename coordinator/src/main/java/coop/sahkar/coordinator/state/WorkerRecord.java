@@ -74,21 +74,6 @@ public record WorkerRecord(
                 name);
     }
 
-    /** Returns a copy that coordinators below {@link FeatureLevel#ON_DEMAND} store the same way. */
-    public WorkerRecord withoutName() {
-        return new WorkerRecord(
-                id,
-                endpoint,
-                software,
-                library,
-                memoryBytes,
-                decodeBytesPerSecond,
-                threads,
-                registeredAtMillis,
-                owner,
-                "");
-    }
-
     private static void require(boolean condition, String field, Object value) {
         if (!condition) {
             String text = value.toString();

@@ -115,7 +115,7 @@ class ApiKeyAuthenticatorTest {
                 "%s"
             })
     void aPastedKeyIsTheKey(String format) {
-        String key = accounts.createKey(host(), "asha", "", "", "").secret();
+        String key = accounts.createKey(host(), "asha", "", "", "", Optional.empty()).secret();
         String pasted = format.formatted(key.substring(ApiKeyFormat.PREFIX.length()));
         assertThat(authenticate(pasted, null).name()).isEqualTo("asha");
         assertThat(authenticate("Bearer " + pasted, "none").name()).isEqualTo("asha");
@@ -124,7 +124,8 @@ class ApiKeyAuthenticatorTest {
 
     @Test
     void keyIsValidUntilRevokedAndStoredOnlyAsAHash() {
-        AccountService.CreatedKey created = accounts.createKey(host(), "asha", "", "", "laptop");
+        AccountService.CreatedKey created =
+                accounts.createKey(host(), "asha", "", "", "laptop", Optional.empty());
         assertThat(created.secret()).matches("sk-sahkar-[0-9a-f]{48}");
         assertThat(authenticate("Bearer " + created.secret(), null).name()).isEqualTo("asha");
         assertThat(authenticate("Bearer none", created.secret()).name()).isEqualTo("asha");
@@ -143,15 +144,22 @@ class ApiKeyAuthenticatorTest {
     void membersManageOnlyTheirOwnKeys() {
         Caller asha =
                 authenticate(
-                        "Bearer " + accounts.createKey(host(), "asha", "", "", "").secret(), null);
-        accounts.createKey(host(), "robot", "service", "", "");
-        assertThat(accounts.createKey(asha, "", "", "", "second").listing().account().name())
+                        "Bearer "
+                                + accounts.createKey(host(), "asha", "", "", "", Optional.empty())
+                                        .secret(),
+                        null);
+        accounts.createKey(host(), "robot", "service", "", "", Optional.empty());
+        assertThat(
+                        accounts.createKey(asha, "", "", "", "second", Optional.empty())
+                                .listing()
+                                .account()
+                                .name())
                 .isEqualTo("asha");
         assertThat(accounts.listKeys(asha)).hasSize(2);
         assertThat(accounts.listKeys(host())).hasSize(3);
-        assertForbidden(() -> accounts.createKey(asha, "bela", "", "", ""));
-        assertForbidden(() -> accounts.createKey(asha, "", "operator", "", ""));
-        assertForbidden(() -> accounts.createKey(asha, "", "", "member", ""));
+        assertForbidden(() -> accounts.createKey(asha, "bela", "", "", "", Optional.empty()));
+        assertForbidden(() -> accounts.createKey(asha, "", "operator", "", "", Optional.empty()));
+        assertForbidden(() -> accounts.createKey(asha, "", "", "member", "", Optional.empty()));
         String robotKeyId = accounts.listKeys(host()).get(2).key().id();
         assertForbidden(() -> accounts.revoke(asha, robotKeyId));
     }
@@ -164,7 +172,9 @@ class ApiKeyAuthenticatorTest {
                 new Setting("anonymous", "off"),
                 new Setting("tiers.gold.requests_per_minute", "9"),
                 new Setting("pool.max_wait_millis", "1234"));
-        String key = accounts.createKey(host(), "asha", "operator", "gold", "").secret();
+        String key =
+                accounts.createKey(host(), "asha", "operator", "gold", "", Optional.empty())
+                        .secret();
         Caller asha = authenticate("Bearer " + key, null);
         assertThat(asha.role()).isEqualTo(Role.OPERATOR);
         assertThat(asha.tier().requestsPerMinute()).isEqualTo(9);
@@ -187,27 +197,39 @@ class ApiKeyAuthenticatorTest {
     @Test
     void aRoleBelongsToOneKey() {
         log.raiseFeatureLevel();
-        String member = accounts.createKey(host(), "asha", "", "", "").secret();
-        String operator = accounts.createKey(host(), "asha", "operator", "", "").secret();
-        String robot = accounts.createKey(host(), "asha", "service", "", "").secret();
+        String member = accounts.createKey(host(), "asha", "", "", "", Optional.empty()).secret();
+        String operator =
+                accounts.createKey(host(), "asha", "operator", "", "", Optional.empty()).secret();
+        String robot =
+                accounts.createKey(host(), "asha", "service", "", "", Optional.empty()).secret();
         assertThat(roles(member, operator, robot))
                 .containsExactly(Role.MEMBER, Role.OPERATOR, Role.SERVICE);
-        String another = accounts.createKey(host(), "asha", "member", "", "").secret();
+        String another =
+                accounts.createKey(host(), "asha", "member", "", "", Optional.empty()).secret();
         assertThat(roles(member, operator, robot, another))
                 .containsExactly(Role.MEMBER, Role.OPERATOR, Role.SERVICE, Role.MEMBER);
         assertForbidden(() ->
-                accounts.createKey(authenticate("Bearer " + member, null), "", "operator", "", ""));
+                accounts.createKey(
+                        authenticate("Bearer " + member, null),
+                        "",
+                        "operator",
+                        "",
+                        "",
+                        Optional.empty()));
     }
 
     @Test
     void memberKeyCannotInheritItsAccountsOperatorRole() {
         log.raiseFeatureLevel();
-        accounts.createKey(host(), "asha", "operator", "", "");
+        accounts.createKey(host(), "asha", "operator", "", "", Optional.empty());
         Caller member =
                 authenticate(
-                        "Bearer " + accounts.createKey(host(), "asha", "member", "", "").secret(),
+                        "Bearer "
+                                + accounts.createKey(
+                                                host(), "asha", "member", "", "", Optional.empty())
+                                        .secret(),
                         null);
-        assertThat(roles(accounts.createKey(member, "", "", "", "").secret()))
+        assertThat(roles(accounts.createKey(member, "", "", "", "", Optional.empty()).secret()))
                 .containsExactly(Role.MEMBER);
     }
 
@@ -215,7 +237,10 @@ class ApiKeyAuthenticatorTest {
     void keysFromOlderReleasesKeepTheirAccountsRole() {
         log.raiseFeatureLevel();
         String account =
-                accounts.createKey(host(), "asha", "operator", "", "").listing().account().id();
+                accounts.createKey(host(), "asha", "operator", "", "", Optional.empty())
+                        .listing()
+                        .account()
+                        .id();
         String old = ApiKeyFormat.generate(new Random(2));
         ApiKey withoutRole =
                 new ApiKey(
@@ -230,7 +255,7 @@ class ApiKeyAuthenticatorTest {
                         List.of(),
                         List.of());
         assertThat(log.propose(new AddKey(withoutRole))).isEmpty();
-        accounts.createKey(host(), "asha", "member", "", "");
+        accounts.createKey(host(), "asha", "member", "", "", Optional.empty());
         assertThat(roles(old)).containsExactly(Role.OPERATOR);
     }
 
@@ -284,10 +309,11 @@ class ApiKeyAuthenticatorTest {
     void unspecifiedAccountFieldsKeepTheirValues() {
         log.raiseFeatureLevel();
         change(host(), new Setting("tiers.gold.tokens_per_day", "5"));
-        accounts.createKey(host(), "asha", "", "", "");
+        accounts.createKey(host(), "asha", "", "", "", Optional.empty());
         AccountService elsewhere = new AccountService(log, new Random(8), () -> 78);
-        elsewhere.createKey(host(), "asha", "service", "", "");
-        AccountService.CreatedKey created = accounts.createKey(host(), "asha", "", "gold", "");
+        elsewhere.createKey(host(), "asha", "service", "", "", Optional.empty());
+        AccountService.CreatedKey created =
+                accounts.createKey(host(), "asha", "", "gold", "", Optional.empty());
         assertThat(created.listing().account().role()).isEqualTo(Role.MEMBER);
         assertThat(created.listing().account().tier()).isEqualTo("gold");
         assertThat(log.state().accounts().accounts()).hasSize(1);
@@ -314,7 +340,7 @@ class ApiKeyAuthenticatorTest {
     @Test
     void staleCoordinatorAcceptsOnlyTheHostKey() {
         Caller operator = host();
-        String key = accounts.createKey(operator, "asha", "", "", "").secret();
+        String key = accounts.createKey(operator, "asha", "", "", "", Optional.empty()).secret();
         log.ageMillis = ApiKeyAuthenticator.MAX_STALENESS_MILLIS;
         assertThat(authenticate("Bearer " + key, null).name()).isEqualTo("asha");
         log.ageMillis = ApiKeyAuthenticator.MAX_STALENESS_MILLIS + 1;

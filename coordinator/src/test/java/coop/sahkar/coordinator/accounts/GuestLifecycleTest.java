@@ -41,7 +41,7 @@ class GuestLifecycleTest extends OpenPoolFixture {
         use("asha", "shed");
         pass(1);
         people.changeTier(HOST, new Selection.Named(List.of("wombat")), "member");
-        accounts.createKey(HOST, "wombat", "", "", "");
+        accounts.createKey(HOST, "wombat", "", "", "", Optional.empty());
         manage(Kind.SUSPEND, "wombat");
         manage(Kind.REINSTATE, "wombat");
 

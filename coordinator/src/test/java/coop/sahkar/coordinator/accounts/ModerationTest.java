@@ -218,7 +218,7 @@ class ModerationTest extends OpenPoolFixture {
 
     @Test
     void operatorsCannotSuspendEachOtherOrDeleteMembers() {
-        accounts.createKey(HOST, "bela", "operator", "", "");
+        accounts.createKey(HOST, "bela", "operator", "", "", Optional.empty());
         member("asha");
         guest("dev");
         PoolState before = log.state();

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.state.command.Command.ManageAccounts.Kind;
 import coop.sahkar.coordinator.state.command.Command.Setting;
 import coop.sahkar.coordinator.state.rules.GuestRules;
 import coop.sahkar.governance.Account;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
@@ -27,6 +28,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
@@ -67,7 +69,7 @@ abstract class OpenPoolFixture {
     }
 
     final String member(String name) {
-        return accounts.createKey(HOST, name, "member", "", "").secret();
+        return accounts.createKey(HOST, name, "member", "", "", Optional.empty()).secret();
     }
 
     final Caller caller(String key) {
@@ -134,7 +136,9 @@ abstract class OpenPoolFixture {
                                 time.unixMillis(),
                                 new TreeMap<>(Map.of(payer, work)),
                                 new TreeMap<>(Map.of(workerId, work)),
-                                Work.NONE)));
+                                Work.NONE,
+                                ActivityHistory.EMPTY,
+                                new TreeMap<>())));
     }
 
     /** Lets days pass, and does what the leader then does. */

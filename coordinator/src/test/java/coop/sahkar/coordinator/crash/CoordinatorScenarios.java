@@ -22,6 +22,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SplittableRandom;
 
 /**
@@ -122,7 +123,10 @@ final class CoordinatorScenarios {
     }
 
     static void createKey(Coordinator coordinator, int number) {
-        coordinator.accessControl().accounts().createKey(OPERATOR, "account-" + number, "", "", "");
+        coordinator
+                .accessControl()
+                .accounts()
+                .createKey(OPERATOR, "account-" + number, "", "", "", Optional.empty());
     }
 
     /** Names of the accounts that have a key. */

@@ -154,8 +154,9 @@ class AccountWindowTest {
     void aDuplicateRequestIsCountedOnce() {
         Tier tier = new Tier("t", 5, 100, 0, 0, 0);
         AccountWindow window = window();
-        window.acquire(new QuotaRequest("same", "a", 1, 10), tier, now());
-        LimitDecision again = window.acquire(new QuotaRequest("same", "a", 1, 10), tier, now());
+        window.acquire(new QuotaRequest("same", "a", 1, 10, Workload.BATCH), tier, now());
+        LimitDecision again =
+                window.acquire(new QuotaRequest("same", "a", 1, 10, Workload.BATCH), tier, now());
         assertThat(again.requests().remaining()).isEqualTo(4);
         assertThat(again.tokens().remaining()).isEqualTo(90);
     }
@@ -194,7 +195,7 @@ class AccountWindowTest {
     }
 
     private QuotaRequest request(long tokens) {
-        return new QuotaRequest(Integer.toString(++lastId), "a", 1, tokens);
+        return new QuotaRequest(Integer.toString(++lastId), "a", 1, tokens, Workload.BATCH);
     }
 
     private static LimitDecision.Refused refused(LimitDecision decision) {

@@ -37,7 +37,8 @@ class ClockJumpTest {
     private LimitDecision acquire() {
         lastId++;
         String id = Integer.toString(lastId);
-        LimitDecision decision = limiter.decide(new QuotaRequest(id, "10.0.0.1", 1, 30));
+        LimitDecision decision =
+                limiter.decide(new QuotaRequest(id, "10.0.0.1", 1, 30, Workload.BATCH));
         if (decision instanceof LimitDecision.Granted) {
             limiter.settle(new Settlement(id, "10.0.0.1", true, 30));
         }

@@ -122,7 +122,7 @@ class DailyUsageWriterTest {
     }
 
     private QuotaRequest request(String account, long tokens) {
-        return new QuotaRequest(Integer.toString(++lastId), account, 1, tokens);
+        return new QuotaRequest(Integer.toString(++lastId), account, 1, tokens, Workload.BATCH);
     }
 
     @Test

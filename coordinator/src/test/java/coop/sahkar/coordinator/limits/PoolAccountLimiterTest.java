@@ -86,6 +86,8 @@ class PoolAccountLimiterTest {
     }
 
     private LimitDecision acquire() {
-        return limiter.acquire(new QuotaRequest(Integer.toString(++lastId), "a", 1, 5)).join();
+        return limiter.acquire(
+                        new QuotaRequest(Integer.toString(++lastId), "a", 1, 5, Workload.BATCH))
+                .join();
     }
 }

@@ -15,7 +15,10 @@ class SlowGenerationTest {
         long millis = 4 * AccountWindow.RESERVATION_TTL_MILLIS;
         ClockReading end = new ClockReading(millis, millis);
         AccountWindow window = new AccountWindow(start);
-        window.acquire(new QuotaRequest("r", "asha", 1, 40_000), Tier.unlimited("member"), start);
+        window.acquire(
+                new QuotaRequest("r", "asha", 1, 40_000, Workload.BATCH),
+                Tier.unlimited("member"),
+                start);
 
         window.settle(new Settlement("r", "asha", true, usedTokens), end);
 

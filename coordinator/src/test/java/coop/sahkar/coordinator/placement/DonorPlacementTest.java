@@ -107,7 +107,12 @@ class DonorPlacementTest {
             Plan plan =
                     Plan.next(
                             new PlanInput(
-                                    serving, List.of(model), current, SESSION_POSITIONS, 256));
+                                    serving,
+                                    List.of(),
+                                    List.of(model),
+                                    current,
+                                    SESSION_POSITIONS,
+                                    256));
             assertThat(plan.shortfalls()).isEmpty();
             int stored = prefetched.size();
             plan.step().prefetches().forEach(prefetched::putAll);
@@ -184,7 +189,7 @@ class DonorPlacementTest {
                         FOOTPRINT.buffers(),
                         profile);
         PlanModel model =
-                new PlanModel(
+                PlanModelFixture.of(
                         "e@" + "0".repeat(64),
                         "e",
                         encoder,
@@ -195,7 +200,12 @@ class DonorPlacementTest {
                         1);
         return Plan.next(
                 new PlanInput(
-                        List.of(workers), List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
+                        List.of(workers),
+                        List.of(),
+                        List.of(model),
+                        Placement.EMPTY,
+                        SESSION_POSITIONS,
+                        256));
     }
 
     @Test
@@ -214,7 +224,7 @@ class DonorPlacementTest {
         ModelFootprint withTable =
                 ModelFootprint.of(tensors, 0, FOOTPRINT.buffers(), FOOTPRINT.profile());
         PlanModel model =
-                new PlanModel(
+                PlanModelFixture.of(
                         "t@" + "0".repeat(64),
                         "t",
                         withTable,
@@ -239,7 +249,12 @@ class DonorPlacementTest {
                         new TreeMap<>());
         return Plan.next(
                 new PlanInput(
-                        List.of(worker), List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
+                        List.of(worker),
+                        List.of(),
+                        List.of(model),
+                        Placement.EMPTY,
+                        SESSION_POSITIONS,
+                        256));
     }
 
     @Test
@@ -309,7 +324,13 @@ class DonorPlacementTest {
 
     private static Plan firstPlan(List<PlanWorker> workers, PlanModel model) {
         return Plan.next(
-                new PlanInput(workers, List.of(model), Placement.EMPTY, SESSION_POSITIONS, 256));
+                new PlanInput(
+                        workers,
+                        List.of(),
+                        List.of(model),
+                        Placement.EMPTY,
+                        SESSION_POSITIONS,
+                        256));
     }
 
     private static boolean isServedWithout(Placement placement, String absent) {

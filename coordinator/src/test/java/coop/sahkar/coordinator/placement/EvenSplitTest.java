@@ -57,7 +57,7 @@ class EvenSplitTest {
                         3072,
                         ShardBuffers.of(768, 32_000, 12));
         PlanModel model =
-                new PlanModel(
+                PlanModelFixture.of(
                         "m@1",
                         "m",
                         footprint,
@@ -71,7 +71,8 @@ class EvenSplitTest {
             long speed = megabytesPerSecond * 1_000_000;
             pool.add(new PlanWorker("w" + i, 2_000_000_000L, speed, LlamaRelease.B4916));
         }
-        Plan plan = Plan.next(new PlanInput(pool, List.of(model), Placement.EMPTY, KV, KV));
+        Plan plan =
+                Plan.next(new PlanInput(pool, List.of(), List.of(model), Placement.EMPTY, KV, KV));
         return plan.assignments().values().stream()
                 .flatMap(List::stream)
                 .map(shard -> shard.span())

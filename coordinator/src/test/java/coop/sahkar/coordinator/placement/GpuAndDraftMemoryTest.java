@@ -80,6 +80,7 @@ class GpuAndDraftMemoryTest {
                 Plan.next(
                         new PlanInput(
                                 List.of(away, other),
+                                List.of(),
                                 List.of(SIX),
                                 new Placement(1, 0, placed),
                                 KV,
@@ -106,7 +107,9 @@ class GpuAndDraftMemoryTest {
     }
 
     private static Plan plan(PlanModel model, PlanWorker... workers) {
-        return Plan.next(new PlanInput(List.of(workers), List.of(model), Placement.EMPTY, KV, KV));
+        return Plan.next(
+                new PlanInput(
+                        List.of(workers), List.of(), List.of(model), Placement.EMPTY, KV, KV));
     }
 
     private static String head(Plan plan) {

@@ -37,7 +37,7 @@ class ManyModelsTest {
         for (int i = 0; i < count; i++) {
             String name = "tiny-" + models.size();
             models.add(
-                    new PlanModel(
+                    PlanModelFixture.of(
                             name + "@1",
                             name,
                             TINY,
@@ -56,7 +56,12 @@ class ManyModelsTest {
             Plan plan =
                     Plan.next(
                             new PlanInput(
-                                    serving, models, placement, KV_POSITIONS, MIN_KV_POSITIONS));
+                                    serving,
+                                    List.of(),
+                                    models,
+                                    placement,
+                                    KV_POSITIONS,
+                                    MIN_KV_POSITIONS));
             PlanRules.check(plan, models, workers);
             if (plan.assignments().equals(placement.assignments())) {
                 return plan;

@@ -145,7 +145,7 @@ class OptimumTest {
             Placement placement = new Placement(1, 0, new TreeMap<>(plan.assignments()));
             List<PlanWorker> workers =
                     input.workers().stream().map(w -> w.serving(placement.of(w.id()))).toList();
-            input = new PlanInput(workers, input.models(), placement, KV, KV);
+            input = new PlanInput(workers, List.of(), input.models(), placement, KV, KV);
         }
         throw new AssertionError("does not converge: " + input);
     }
@@ -158,7 +158,7 @@ class OptimumTest {
         }
         left.remove(gone);
         Placement placement = new Placement(1, 0, new TreeMap<>(plan.assignments()));
-        return new PlanInput(left, input.models(), placement, KV, KV);
+        return new PlanInput(left, List.of(), input.models(), placement, KV, KV);
     }
 
     private static PlanInput pool(Random random, int models, int workers, int units) {
@@ -175,7 +175,7 @@ class OptimumTest {
             long speed = 200 * MB + random.nextLong(2000 * MB);
             many.add(new PlanWorker("w" + w, memory, speed, LlamaRelease.B4916));
         }
-        return new PlanInput(many, some, Placement.EMPTY, KV, KV);
+        return new PlanInput(many, List.of(), some, Placement.EMPTY, KV, KV);
     }
 
     private static PlanModel model(Random random, int number, int units) {
@@ -189,7 +189,7 @@ class OptimumTest {
                         4096,
                         1024,
                         new ShardBuffers(64, 32, 1));
-        return new PlanModel(
+        return PlanModelFixture.of(
                 "m" + number,
                 "m" + number,
                 footprint,

@@ -264,7 +264,7 @@ class PlacementHistoryTest {
                             input.workers().stream()
                                     .filter(worker -> !pool.guests.contains(worker.id()))
                                     .toList());
-            if (Target.of(input).shortfalls().isEmpty()) {
+            if (Target.of(input, LoadOrder.EMPTY, Target.NONE).shortfalls().isEmpty()) {
                 pool.models.values().stream()
                         .filter(ModelRecord::pinned)
                         .forEach(model ->

@@ -45,7 +45,7 @@ final class PlannedPool {
                                 worker.serving(placement.of(worker.id()))
                                         .withOnDisk(List.copyOf(disk(worker.id()))))
                         .toList();
-        return new PlanInput(reporting, models, placement, kvPositions, 256)
+        return new PlanInput(reporting, List.of(), models, placement, kvPositions, 256)
                 .withDistances(distances);
     }
 

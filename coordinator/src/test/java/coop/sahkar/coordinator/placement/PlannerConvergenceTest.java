@@ -192,7 +192,9 @@ class PlannerConvergenceTest {
         StringBuilder steps = new StringBuilder("\n" + before.assignments());
         Plan plan = null;
         for (int step = 0; step < (strict ? MAX_PLANS : 2 * MAX_PLANS); step++) {
-            PlanInput input = new PlanInput(serving(placement, workers), models, placement, KV, 64);
+            PlanInput input =
+                    new PlanInput(
+                            serving(placement, workers), List.of(), models, placement, KV, 64);
             plan = strict || plan == null ? Plan.next(input) : plan.advance(input);
             Placement next = adopted(plan);
             if (next.assignments().equals(placement.assignments())) {

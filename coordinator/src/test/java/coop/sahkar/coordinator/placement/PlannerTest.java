@@ -47,6 +47,7 @@ class PlannerTest {
         PlanInput input =
                 new PlanInput(
                         equalWorkers("a", "b", "c", "d", "e", "f"),
+                        List.of(),
                         List.of(model("six", 6, 6, 1)),
                         Placement.EMPTY,
                         KV,
@@ -184,7 +185,7 @@ class PlannerTest {
     /** True if the shards that are serving and stay assigned survive the loss of any one worker. */
     private static boolean survivesAnyLoss(
             List<PlanModel> models, List<PlanWorker> serving, Placement next) {
-        PlanInput input = new PlanInput(serving, models, next, KV, KV);
+        PlanInput input = new PlanInput(serving, List.of(), models, next, KV, KV);
         List<List<AssignedShard>> stays = new ArrayList<>();
         for (PlanWorker worker : serving) {
             List<AssignedShard> both = new ArrayList<>(worker.serving());
@@ -382,7 +383,7 @@ class PlannerTest {
     }
 
     static PlanModel unsourced(PlanModel m) {
-        return new PlanModel(
+        return PlanModelFixture.of(
                 m.id(),
                 m.name(),
                 m.footprint(),
@@ -418,7 +419,7 @@ class PlannerTest {
     @Test
     void placesAModelOnlyWhereLlamaCppSupportsIt() {
         var recent =
-                new PlanModel(
+                PlanModelFixture.of(
                         SIX.id(),
                         "six",
                         SIX.footprint(),
@@ -480,13 +481,13 @@ class PlannerTest {
     }
 
     static Plan plan(Placement current, List<PlanModel> models, List<PlanWorker> workers) {
-        return Plan.next(new PlanInput(workers, models, current, KV, 64));
+        return Plan.next(new PlanInput(workers, List.of(), models, current, KV, 64));
     }
 
     /** Plans without allowing smaller KV caches. */
     private static Plan planWithFixedKv(
             Placement current, List<PlanModel> models, List<PlanWorker> workers) {
-        return Plan.next(new PlanInput(workers, models, current, KV, KV));
+        return Plan.next(new PlanInput(workers, List.of(), models, current, KV, KV));
     }
 
     static Placement adopted(Plan plan) {
@@ -495,7 +496,7 @@ class PlannerTest {
 
     static PlanModel model(String name, int blocks, int minStages, int granularity) {
         var manifest = Fixtures.model(name, blocks);
-        return new PlanModel(
+        return PlanModelFixture.of(
                 manifest.id(),
                 name,
                 Footprints.of(manifest),

@@ -320,7 +320,13 @@ class RealSizePlacementTest {
                                                 .nextInt(7_000);
                 Plan plan =
                         Plan.next(
-                                new PlanInput(homes, List.of(GPT_OSS), placement, 16_384, 256)
+                                new PlanInput(
+                                                homes,
+                                                List.of(),
+                                                List.of(GPT_OSS),
+                                                placement,
+                                                16_384,
+                                                256)
                                         .withDistances(distances));
                 for (PlanWorker home : homes) {
                     assertThat(plan.assignments().getOrDefault(home.id(), List.of()))
@@ -347,7 +353,14 @@ class RealSizePlacementTest {
                                                 List.of(new HeldShard("70b@old", spans.get(i)))))
                         .toList();
         Plan plan =
-                Plan.next(new PlanInput(homes, List.of(DENSE_70B), Placement.EMPTY, 16_384, 256));
+                Plan.next(
+                        new PlanInput(
+                                homes,
+                                List.of(),
+                                List.of(DENSE_70B),
+                                Placement.EMPTY,
+                                16_384,
+                                256));
         assertThat(plan.assignments().values().stream().map(shards -> shards.getFirst().span()))
                 .containsExactlyElementsOf(spans);
     }

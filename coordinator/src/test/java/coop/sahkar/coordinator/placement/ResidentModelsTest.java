@@ -79,6 +79,7 @@ class ResidentModelsTest {
         return Plan.next(
                 new PlanInput(
                         serving,
+                        List.of(),
                         models.stream().map(ResidentModelsTest::model).toList(),
                         current,
                         4096,

@@ -130,7 +130,7 @@ class SecondReplicasTest {
     }
 
     private static Plan plan(PlanModel model, List<PlanWorker> workers, Placement current) {
-        return Plan.next(new PlanInput(workers, List.of(model), current, 16_384, 256));
+        return Plan.next(new PlanInput(workers, List.of(), List.of(model), current, 16_384, 256));
     }
 
     private static SortedMap<Span, SortedSet<String>> holders(Plan plan) {

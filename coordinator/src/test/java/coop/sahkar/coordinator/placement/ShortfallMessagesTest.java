@@ -32,6 +32,6 @@ class ShortfallMessagesTest {
     private static SortedMap<String, String> explain(
             Placement placement, PlanModel model, List<PlanWorker> workers) {
         return ShortfallMessages.explainUnavailable(
-                new PlanInput(workers, List.of(model), placement, 4096, 64));
+                new PlanInput(workers, List.of(), List.of(model), placement, 4096, 64));
     }
 }

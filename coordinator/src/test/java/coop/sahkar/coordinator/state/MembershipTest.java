@@ -42,7 +42,7 @@ class MembershipTest {
     }
 
     private static IssueToken token(int uses, long expires) {
-        return new IssueToken(new JoinTokenRecord(HASH, Role.WORKER, uses, expires), 1000);
+        return new IssueToken(new JoinTokenRecord(HASH, Role.WORKER, uses, expires, ""), 1000);
     }
 
     private static EnrolNode enrol(String id, int key, long at) {
@@ -91,7 +91,8 @@ class MembershipTest {
     void expiredTokensAndRevocationsArePurged() throws IOException {
         assertThat(apply(token(1, 1500))).isEmpty();
         IssueToken later =
-                new IssueToken(new JoinTokenRecord("cd".repeat(32), Role.WORKER, 2, 9000), 2000);
+                new IssueToken(
+                        new JoinTokenRecord("cd".repeat(32), Role.WORKER, 2, 9000, ""), 2000);
         assertThat(apply(later)).isEmpty();
         assertThat(state.members().tokens()).containsOnlyKeys("cd".repeat(32));
         assertThat(apply(new EnrolNode(enrol("a", 1, 2000).node(), ""))).isEmpty();

@@ -16,6 +16,7 @@ import coop.sahkar.deploy.cli.InProcessCli;
 import coop.sahkar.deploy.cli.connect.SavedAccount;
 import coop.sahkar.deploy.cli.support.ResourceScope;
 import coop.sahkar.deploy.server.demo.Distribution;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
@@ -330,7 +331,9 @@ class MemberIT {
                                                         1,
                                                         new TreeMap<>(Map.of("bela", work)),
                                                         new TreeMap<>(Map.of(workerId, work)),
-                                                        Work.NONE))))
+                                                        Work.NONE,
+                                                        ActivityHistory.EMPTY,
+                                                        new TreeMap<>()))))
                 .isEmpty();
     }
 

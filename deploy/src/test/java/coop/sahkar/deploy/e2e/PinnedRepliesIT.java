@@ -57,7 +57,7 @@ class PinnedRepliesIT {
         {"\"(qr|platforms|tokens|online_seconds)\":\\[[^]]+]", "\"$1\":[…]"},
         {
             "\"(\\w+_micros|\\w+_index|index|start|end|size|bytes|generation|active_at|at|availability"
-                    + "|tokens_today|\\w+_this_minute|seconds_since_contact|turns|priority|batch)\":-?[\\d.]+",
+                    + "|tokens_today|\\w+_this_minute|turns|priority|batch)\":-?[\\d.]+",
             "\"$1\":0"
         },
         {"https://127\\.0\\.0\\.1:\\d+/(invite|account)#[\\w.-]+", "LINK"},

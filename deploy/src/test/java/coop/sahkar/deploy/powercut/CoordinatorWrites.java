@@ -168,7 +168,10 @@ final class CoordinatorWrites {
     }
 
     private static String createKey(Coordinator coordinator, String suffix) {
-        coordinator.accessControl().accounts().createKey(OPERATOR, ACCOUNT + suffix, "", "", "");
+        coordinator
+                .accessControl()
+                .accounts()
+                .createKey(OPERATOR, ACCOUNT + suffix, "", "", "", Optional.empty());
         return ACCOUNT + suffix;
     }
 

@@ -39,27 +39,6 @@ public record UsageBatch(
         completionTokens = Collections.unmodifiableSortedMap(new TreeMap<>(completionTokens));
     }
 
-    /** Creates a batch without activity, as in a pool whose feature level does not replicate it. */
-    public UsageBatch(
-            String coordinator,
-            long run,
-            long sequence,
-            long atMillis,
-            SortedMap<String, Work> payers,
-            SortedMap<String, Work> workers,
-            Work unproven) {
-        this(
-                coordinator,
-                run,
-                sequence,
-                atMillis,
-                payers,
-                workers,
-                unproven,
-                ActivityHistory.EMPTY,
-                new TreeMap<>());
-    }
-
     public UsageBatch withSequence(long otherSequence) {
         return new UsageBatch(
                 coordinator,

@@ -2,6 +2,7 @@ package coop.sahkar.governance.ledger;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -94,7 +95,17 @@ class FairShareTest {
     private static Ledger post(Ledger before, int sequence, long atMillis) {
         var work = new java.util.TreeMap<String, Work>();
         work.put("a", new Work(0, 1));
-        UsageBatch batch = new UsageBatch("c", 1, sequence, atMillis, work, work, Work.NONE);
+        UsageBatch batch =
+                new UsageBatch(
+                        "c",
+                        1,
+                        sequence,
+                        atMillis,
+                        work,
+                        work,
+                        Work.NONE,
+                        ActivityHistory.EMPTY,
+                        new TreeMap<>());
         Ledger.Result result = before.post(batch, id -> id, POLICY);
         assertThat(result).isInstanceOf(Ledger.Result.Posted.class);
         return ((Ledger.Result.Posted) result).next();

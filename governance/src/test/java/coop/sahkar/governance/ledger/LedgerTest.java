@@ -51,7 +51,16 @@ class LedgerTest {
     void unprovenWorkIsCreditedToTheCommons() {
         SortedMap<String, Work> payers = new TreeMap<>(Map.of("alice", new Work(0, 5)));
         UsageBatch batch =
-                new UsageBatch("c1", 1, 1, START_MILLIS, payers, new TreeMap<>(), new Work(0, 5));
+                new UsageBatch(
+                        "c1",
+                        1,
+                        1,
+                        START_MILLIS,
+                        payers,
+                        new TreeMap<>(),
+                        new Work(0, 5),
+                        ActivityHistory.EMPTY,
+                        new TreeMap<>());
         Ledger ledger = posted(Ledger.EMPTY, batch);
         assertThat(ledger.account(AccountName.COMMONS).balanceMicros()).isEqualTo(50);
         assertThat(ledger.sumMicros()).isZero();
@@ -101,7 +110,9 @@ class LedgerTest {
                         later,
                         new TreeMap<>(Map.of("alice", new Work(0, 1))),
                         new TreeMap<>(Map.of("v", new Work(0, 1))),
-                        Work.NONE);
+                        Work.NONE,
+                        ActivityHistory.EMPTY,
+                        new TreeMap<>());
         Ledger decayed = posted(ledger, other).withhold("w", POLICY);
         assertThat(decayed.account("worker/w").balanceMicros()).isBetween(4_900L, 5_100L);
         assertThat(ledger.withhold("nobody", POLICY)).isEqualTo(ledger);
@@ -259,7 +270,9 @@ class LedgerTest {
                 START_MILLIS + random.nextInt(100_000_000),
                 payers,
                 workers,
-                unproven);
+                unproven,
+                ActivityHistory.EMPTY,
+                new TreeMap<>());
     }
 
     private void assertRejected(UsageBatch batch, @Nullable String reason) {
@@ -301,6 +314,8 @@ class LedgerTest {
                 START_MILLIS,
                 new TreeMap<>(payers),
                 new TreeMap<>(workers),
-                Work.NONE);
+                Work.NONE,
+                ActivityHistory.EMPTY,
+                new TreeMap<>());
     }
 }

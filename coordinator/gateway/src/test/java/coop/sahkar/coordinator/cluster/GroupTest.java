@@ -317,7 +317,7 @@ class GroupTest {
         Caller operator = new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
         nodes.forEach((id, node) -> {
             AccountService accounts = node.coordinator().accessControl().accounts();
-            accounts.createKey(operator, step + "-" + id, "", "", "");
+            accounts.createKey(operator, step + "-" + id, "", "", "", Optional.empty());
             assertThat(accounts.listKeys(operator))
                     .anyMatch(key -> key.account().name().equals(step + "-" + id));
         });
@@ -508,7 +508,8 @@ class GroupTest {
     private AggregatedHttpResponse httpBackup(String id) {
         Caller host = new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
         AccountService accounts = node(id).coordinator().accessControl().accounts();
-        String key = accounts.createKey(host, "omar", "operator", "", "").secret();
+        String key =
+                accounts.createKey(host, "omar", "operator", "", "", Optional.empty()).secret();
         return WebClient.builder("http://" + node(id).address())
                 .auth(AuthToken.ofOAuth2(key))
                 .maxResponseLength(0)

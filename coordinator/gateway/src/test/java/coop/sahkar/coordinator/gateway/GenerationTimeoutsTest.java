@@ -5,11 +5,13 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.core.GatewayTimeouts;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.GenerationListener;
 import coop.sahkar.coordinator.gateway.generation.GenerationRun;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.generation.GenerationStateMachine.HeadMonitor;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.coordinator.limits.Workload;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -19,6 +21,7 @@ import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import java.net.InetAddress;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -50,7 +53,9 @@ class GenerationTimeoutsTest {
         runner =
                 new GenerationRunner(
                         pool,
-                        GatewayFixture.withDrain(Math.toIntExact(TestDefaults.HANG.toMillis())));
+                        GatewayFixture.withDrain(Math.toIntExact(TestDefaults.HANG.toMillis())),
+                        new ModelResolver(pool, Map.of()),
+                        PageVisibility.POOL);
     }
 
     @BeforeEach

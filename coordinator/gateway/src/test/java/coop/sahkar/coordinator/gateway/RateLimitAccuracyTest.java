@@ -14,6 +14,7 @@ import java.net.http.HttpRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -116,7 +117,8 @@ class RateLimitAccuracyTest {
                                     "member-" + i,
                                     "",
                                     "",
-                                    "")
+                                    "",
+                                    Optional.empty())
                             .secret());
         }
         return keys;

@@ -33,6 +33,7 @@ import java.net.http.HttpRequest;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import org.assertj.core.api.Assertions;
@@ -98,7 +99,8 @@ class SharedLimitsTest {
                 List.of(new Setting("tiers.member.requests_per_minute", "12")),
                 List.of());
         awaitLeaderConnections();
-        String key = accountService.createKey(operator, "asha", "", "", "").secret();
+        String key =
+                accountService.createKey(operator, "asha", "", "", "", Optional.empty()).secret();
         awaitAccountReplication();
         time.pause(); // all requests fall into one rate window
         assertThat(countAdmitted(key)).isEqualTo(12);
@@ -125,8 +127,8 @@ class SharedLimitsTest {
         time.pause();
         List<AccountLimiter> limiters =
                 coordinators.stream().map(one -> one.accessControl().allowances()).toList();
-        QuotaRequest early = new QuotaRequest("early", "192.0.2.1", 1, 100);
-        QuotaRequest late = new QuotaRequest("late", "192.0.2.1", 1, 100);
+        QuotaRequest early = new QuotaRequest("early", "192.0.2.1", 1, 100, Workload.BATCH);
+        QuotaRequest late = new QuotaRequest("late", "192.0.2.1", 1, 100, Workload.BATCH);
         assertThat(
                         List.of(
                                 Caller.result(limiters.get(1).acquire(early)),
@@ -147,7 +149,8 @@ class SharedLimitsTest {
         accountService.changePolicy(
                 operator, List.of(new Setting("tiers.member.concurrent_sessions", "1")), List.of());
         awaitLeaderConnections();
-        String key = accountService.createKey(operator, "asha", "", "", "").secret();
+        String key =
+                accountService.createKey(operator, "asha", "", "", "", Optional.empty()).secret();
         awaitAccountReplication();
         time.pause();
         String asha =
@@ -209,7 +212,7 @@ class SharedLimitsTest {
                 coordinator
                         .accessControl()
                         .allowances()
-                        .acquire(new QuotaRequest(id, account, 0, 0))
+                        .acquire(new QuotaRequest(id, account, 0, 0, Workload.BATCH))
                         .get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
                 return coordinators.stream()
                         .flatMap(c -> c.accessControl().usage().get().stream())

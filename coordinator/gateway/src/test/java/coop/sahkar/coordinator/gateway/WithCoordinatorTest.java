@@ -18,6 +18,7 @@ import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.net.InetAddress;
 import java.nio.file.Path;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -63,7 +64,7 @@ class WithCoordinatorTest {
                     coordinator
                             .accessControl()
                             .accounts()
-                            .createKey(operator.caller(), "asha", "", "", "")
+                            .createKey(operator.caller(), "asha", "", "", "", Optional.empty())
                             .secret();
         }
         try (Coordinator coordinator =

@@ -173,11 +173,7 @@ public sealed interface Command {
      *
      * @param overturned the entry that it overturns, which may be sealed; from feature level 18
      */
-    record OpenProposal(Proposal proposal, Optional<ProvenEntry> overturned) implements Command {
-        public OpenProposal(Proposal proposal) {
-            this(proposal, Optional.empty());
-        }
-    }
+    record OpenProposal(Proposal proposal, Optional<ProvenEntry> overturned) implements Command {}
 
     /**
      * Casts or changes the vote of a member who has no signing key.
@@ -210,11 +206,7 @@ public sealed interface Command {
      */
     record SubmitStatement(
             String statement, String signature, long atMillis, DeviceLabels.Kind kind)
-            implements Command {
-        public SubmitStatement(String statement, String signature, long atMillis) {
-            this(statement, signature, atMillis, DeviceLabels.Kind.DEVICE);
-        }
-    }
+            implements Command {}
 
     /**
      * Names a device, and notes an API key that it is signed in with.

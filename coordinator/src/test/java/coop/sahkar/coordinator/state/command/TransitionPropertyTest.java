@@ -72,6 +72,7 @@ import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
@@ -236,7 +237,7 @@ public class TransitionPropertyTest {
             case 24 -> new Barrier();
             case 25 -> new ExcludeWorker(new Exclusion(worker, "wrong", random.nextInt(9)));
             case 26 -> new ReadmitWorker(worker);
-            case 27 -> new OpenProposal(proposal(random, state));
+            case 27 -> new OpenProposal(proposal(random, state), Optional.empty());
             case 28, 29 -> vote(random, state);
             case 30 -> new CloseProposal(openProposalId(random, state), random.nextLong(1L << 30));
             case 31 -> draftModel(random, state);
@@ -282,7 +283,9 @@ public class TransitionPropertyTest {
             case 0, 1 ->
                     new Command.RegisterSigningKey(
                             key.id(), device.key(), random.nextInt(4) == 0, 1);
-            case 2, 3 -> new Command.SubmitStatement(statement, device.sign(statement), 1);
+            case 2, 3 ->
+                    new Command.SubmitStatement(
+                            statement, device.sign(statement), 1, DeviceLabels.Kind.DEVICE);
             case 4 ->
                     new Command.Act(
                             new Actor(accountId(random), "leaked", "", 5, accountId(random)),
@@ -325,7 +328,17 @@ public class TransitionPropertyTest {
         }
         if (state.ledger().lastSequence("c9") == 0) {
             SortedMap<String, Work> work = new TreeMap<>(Map.of(node.id(), new Work(1, 1)));
-            return new PostUsage(new UsageBatch("c9", 1, 1, 1, work, work, Work.NONE));
+            return new PostUsage(
+                    new UsageBatch(
+                            "c9",
+                            1,
+                            1,
+                            1,
+                            work,
+                            work,
+                            Work.NONE,
+                            ActivityHistory.EMPTY,
+                            new TreeMap<>()));
         }
         if (state.verifiedOwner(node.id()).isPresent() || state.governance().voters().isEmpty()) {
             return new Command.ClaimCredits(node.id());
@@ -408,7 +421,7 @@ public class TransitionPropertyTest {
 
     private static JoinTokenRecord token(Random random) {
         return new JoinTokenRecord(
-                tokenHash(random), member(random), random.nextInt(4), 5 + random.nextInt(99));
+                tokenHash(random), member(random), random.nextInt(4), 5 + random.nextInt(99), "");
     }
 
     private static NodeRecord node(Random random) {

@@ -29,9 +29,11 @@ import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Invitation;
 import coop.sahkar.governance.Moderation;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
+import coop.sahkar.governance.vote.DeviceLabels;
 import coop.sahkar.governance.vote.KeyApproval;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.governance.vote.Proposal;
@@ -325,7 +327,9 @@ class RecordEntryTest {
                                 now,
                                 new TreeMap<>(Map.of("chen", work)),
                                 new TreeMap<>(Map.of("w1", work)),
-                                Work.NONE)));
+                                Work.NONE,
+                                ActivityHistory.EMPTY,
+                                new TreeMap<>())));
         NodeRecord first = new NodeRecord(WORKER, "w1", 1, new Encoded(new byte[] {7}), now);
         apply(new Command.EnrolNode(first, hash("token")));
         Actor owner = new Actor("bela", "", "", now);
@@ -403,12 +407,13 @@ class RecordEntryTest {
                         new TreeMap<>(),
                         Optional.empty(),
                         motion,
-                        Optional.empty()));
+                        Optional.empty()),
+                Optional.empty());
     }
 
     private void sign(TestDevice device, Statement.Content content) {
         String text = TestDevice.nextStatement(state, "chen", content);
-        apply(new Command.SubmitStatement(text, device.sign(text), now));
+        apply(new Command.SubmitStatement(text, device.sign(text), now, DeviceLabels.Kind.DEVICE));
     }
 
     private void addAccount(String name, Role role) {

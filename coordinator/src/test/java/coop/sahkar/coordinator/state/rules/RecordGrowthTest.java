@@ -25,6 +25,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
@@ -75,7 +76,7 @@ class RecordGrowthTest {
                         proven.size(),
                         proven.path());
 
-        assertThat(refusal(new OpenProposal(proposal))).contains("sealed");
+        assertThat(refusal(new OpenProposal(proposal, Optional.empty()))).contains("sealed");
         assertThat(refusal(new OpenProposal(proposal, Optional.of(forged))))
                 .contains("does not match");
         OpenProposal open = new OpenProposal(proposal, Optional.of(proven));
@@ -136,7 +137,9 @@ class RecordGrowthTest {
                                 1,
                                 new TreeMap<>(Map.of("asha", work)),
                                 new TreeMap<>(Map.of("w1", work)),
-                                Work.NONE)));
+                                Work.NONE,
+                                ActivityHistory.EMPTY,
+                                new TreeMap<>())));
 
         assertThat(log.state().cluster().coordinators()).containsOnlyKeys("c1");
         assertThat(RecordRules.isDue(log.state(), Duration.ofDays(1).toMillis())).isTrue();

@@ -10,6 +10,7 @@ import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.governance.record.MerkleLog;
@@ -74,7 +75,8 @@ class RecordRulesTest {
                                 new TreeMap<>(),
                                 Optional.empty(),
                                 Motion.POLICY,
-                                Optional.empty())));
+                                Optional.empty()),
+                        Optional.empty()));
         accept(new Command.CastVote("p1", "asha", true, 3));
         use(1);
 
@@ -169,7 +171,9 @@ class RecordRulesTest {
                                 atMillis,
                                 new TreeMap<>(Map.of("asha", work)),
                                 new TreeMap<>(Map.of("w1", work)),
-                                Work.NONE)));
+                                Work.NONE,
+                                ActivityHistory.EMPTY,
+                                new TreeMap<>())));
     }
 
     private List<String> entries() {

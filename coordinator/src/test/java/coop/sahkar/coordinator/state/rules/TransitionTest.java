@@ -38,6 +38,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.AccountName;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.Span;
@@ -195,7 +196,9 @@ class TransitionTest {
                 1_000,
                 new TreeMap<>(Map.of("alice", work)),
                 new TreeMap<>(Map.of("w1", work)),
-                Work.NONE);
+                Work.NONE,
+                ActivityHistory.EMPTY,
+                new TreeMap<>());
     }
 
     @Test

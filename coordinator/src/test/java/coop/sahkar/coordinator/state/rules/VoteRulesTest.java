@@ -55,7 +55,7 @@ class VoteRulesTest {
                         new SetAccess(AccessPolicy.DEFAULT))) {
             assertThat(refusal(command)).contains("the members of this pool decide");
         }
-        accept(new OpenProposal(proposal("p1", "asha", PRICE, "5")));
+        accept(new OpenProposal(proposal("p1", "asha", PRICE, "5"), Optional.empty()));
         accept(new CastVote("p1", "asha", true, OPENED + 1));
         assertThat(refusal(new CloseProposal("p1", OPENED + 2))).contains("is not over");
         accept(new CastVote("p1", "bela", true, OPENED + 3));
@@ -63,7 +63,7 @@ class VoteRulesTest {
         assertThat(outcome("p1")).isEqualTo(Outcome.ADOPTED);
         assertThat(log.state().policy().ledger().completionPriceMicros()).isEqualTo(5);
 
-        accept(new OpenProposal(proposal("p2", "bela", MEMBERS_DECIDE, "off")));
+        accept(new OpenProposal(proposal("p2", "bela", MEMBERS_DECIDE, "off"), Optional.empty()));
         accept(new CastVote("p2", "asha", false, OPENED + 1));
         accept(new CastVote("p2", "chen", false, OPENED + 1));
         accept(new CloseProposal("p2", OPENED + 2));
@@ -76,9 +76,12 @@ class VoteRulesTest {
         join("asha", Role.MEMBER, 1);
         join("gone", Role.MEMBER, 1);
         join("script", Role.SERVICE, 1);
-        assertThat(refusal(new OpenProposal(proposal("p1", "script", PRICE, "5"))))
+        assertThat(
+                        refusal(
+                                new OpenProposal(
+                                        proposal("p1", "script", PRICE, "5"), Optional.empty())))
                 .contains("only members");
-        accept(new OpenProposal(proposal("p1", "asha", PRICE, "5")));
+        accept(new OpenProposal(proposal("p1", "asha", PRICE, "5"), Optional.empty()));
         join("late", Role.MEMBER, OPENED);
         accept(new RevokeKey("key-gone", OPENED));
         for (String ineligible : List.of("late", "gone", "script", "nobody")) {
@@ -95,12 +98,15 @@ class VoteRulesTest {
     @Test
     void invalidChangesAreRefusedWhenProposedAndWhenApplied() {
         join("asha", Role.MEMBER, 1);
-        assertThat(refusal(new OpenProposal(proposal("p1", "asha", PRICE, "-1"))))
+        assertThat(refusal(new OpenProposal(proposal("p1", "asha", PRICE, "-1"), Optional.empty())))
                 .contains("lies between 0");
-        assertThat(refusal(new OpenProposal(proposal("p1", "asha", "no.such", "1"))))
+        assertThat(
+                        refusal(
+                                new OpenProposal(
+                                        proposal("p1", "asha", "no.such", "1"), Optional.empty())))
                 .contains("no setting 'no.such'");
         accept(set("tiers.gold.tokens_per_day", "7"));
-        accept(new OpenProposal(proposal("p1", "asha", "tiers.gold", "none")));
+        accept(new OpenProposal(proposal("p1", "asha", "tiers.gold", "none"), Optional.empty()));
         accept(new CastVote("p1", "asha", true, OPENED));
         accept(set("tiers.gold", "none"));
         accept(new CloseProposal("p1", OPENED + 1));
@@ -135,9 +141,12 @@ class VoteRulesTest {
     void openProposalsPerAuthorAreLimited() {
         join("asha", Role.MEMBER, 1);
         for (int i = 0; i < ProposalRegistry.MAX_OPEN_PER_AUTHOR; i++) {
-            accept(new OpenProposal(proposal("p" + i, "asha", PRICE, "5")));
+            accept(new OpenProposal(proposal("p" + i, "asha", PRICE, "5"), Optional.empty()));
         }
-        assertThat(refusal(new OpenProposal(proposal("more", "asha", PRICE, "5"))))
+        assertThat(
+                        refusal(
+                                new OpenProposal(
+                                        proposal("more", "asha", PRICE, "5"), Optional.empty())))
                 .contains("4 of them by the same member");
     }
 

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
 import coop.sahkar.coordinator.usage.UsageEvent;
+import coop.sahkar.governance.ledger.ActivityHistory;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import java.util.List;
@@ -46,7 +47,16 @@ class LedgerCheckerTest {
         TreeMap<String, Work> payers = new TreeMap<>();
         payers.put("a", Work.of(0, tokens, 4));
         UsageBatch batch =
-                new UsageBatch("c", 1, sequence, 5, payers, new TreeMap<>(), payers.get("a"));
+                new UsageBatch(
+                        "c",
+                        1,
+                        sequence,
+                        5,
+                        payers,
+                        new TreeMap<>(),
+                        payers.get("a"),
+                        ActivityHistory.EMPTY,
+                        new TreeMap<>());
         PostUsage command = new PostUsage(batch);
         LoggedCommand logged = new LoggedCommand(new CommandId(0, sequence), command);
         Outcome outcome = Transition.apply(state, logged);

@@ -28,7 +28,6 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import io.grpc.BindableService;
 import io.grpc.Deadline;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -61,10 +60,6 @@ public final class GenerationRunner implements AutoCloseable {
     private final PageVisibility visitors;
     private final WorkerPseudonyms pseudonyms;
     private volatile boolean closing;
-
-    public GenerationRunner(GatewayPool pool, GatewayTimeouts timeouts) {
-        this(pool, timeouts, new ModelResolver(pool, Map.of()), PageVisibility.POOL);
-    }
 
     public GenerationRunner(
             GatewayPool pool,

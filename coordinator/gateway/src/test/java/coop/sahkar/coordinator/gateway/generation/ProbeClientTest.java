@@ -5,10 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.gateway.GatewayFixture;
 import coop.sahkar.coordinator.gateway.ScriptedHead;
 import coop.sahkar.coordinator.gateway.ScriptedPool;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Rerouted;
 import io.grpc.Status;
+import java.util.Map;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -20,7 +23,11 @@ class ProbeClientTest {
 
     private final GatewayFixture fixture = SERVER.get();
     private final GenerationRunner runner =
-            new GenerationRunner(fixture.pool, GatewayFixture.TIMEOUTS);
+            new GenerationRunner(
+                    fixture.pool,
+                    GatewayFixture.TIMEOUTS,
+                    new ModelResolver(fixture.pool, Map.of()),
+                    PageVisibility.POOL);
     private final ProbeClient probes = new ProbeClient(runner, new Random(1));
 
     @AfterEach

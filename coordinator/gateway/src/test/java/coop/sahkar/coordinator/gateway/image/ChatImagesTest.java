@@ -15,10 +15,12 @@ import coop.sahkar.coordinator.gateway.ScriptedPool;
 import coop.sahkar.coordinator.gateway.completion.CompletionHeaders;
 import coop.sahkar.coordinator.gateway.core.GatewayLimits;
 import coop.sahkar.coordinator.gateway.core.MessageContent;
+import coop.sahkar.coordinator.gateway.core.ModelResolver;
 import coop.sahkar.coordinator.gateway.core.RequestRules;
 import coop.sahkar.coordinator.gateway.generation.GenerationRunner;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.gateway.http.RequestMemory;
+import coop.sahkar.coordinator.gateway.page.PageVisibility;
 import coop.sahkar.proto.RgbImage;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatImage;
@@ -36,6 +38,7 @@ import java.util.Arrays;
 import java.util.Base64;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterAll;
@@ -194,7 +197,11 @@ class ChatImagesTest {
     @Test
     void aResentImageIsNotDecodedAgain() throws Exception {
         try (GenerationRunner runner =
-                new GenerationRunner(fixture.pool, GatewayFixture.TIMEOUTS)) {
+                new GenerationRunner(
+                        fixture.pool,
+                        GatewayFixture.TIMEOUTS,
+                        new ModelResolver(fixture.pool, Map.of()),
+                        PageVisibility.POOL)) {
             ChatImages images = new ChatImages(runner);
             ServiceRequestContext context =
                     ServiceRequestContext.of(HttpRequest.of(HttpMethod.POST, CHAT));
