@@ -77,6 +77,7 @@ class PinnedRepliesIT {
     private final ResourceScope resources = new ResourceScope();
     private final List<JsonNode> replies = new ArrayList<>();
     private String baseUrl = "";
+    private Distribution nodes;
 
     @AfterEach
     void stop() {
@@ -85,6 +86,29 @@ class PinnedRepliesIT {
 
     @Test
     void repliesAndOutputAreUnchanged() throws Exception {
+        List<String> actual = replay(new Distribution(scratch));
+
+        Files.write(ACTUAL, actual);
+        assertThat(actual)
+                .as("the transcript; this run's is in " + ACTUAL)
+                .isEqualTo(Files.readAllLines(PINNED));
+    }
+
+    /** Fails if a reply's record requires a field that the baseline does not send. */
+    @Test
+    void theCommandsReadTheRepliesOfTheBaseline() throws Exception {
+        Path released = ConfiguredPath.releasedOrSkip("the commands with a pool of the baseline");
+
+        assertThat(replay(new Distribution(scratch).of(released)))
+                .noneMatch(line -> line.startsWith("  exit "));
+    }
+
+    /**
+     * Returns the transcript of a pool whose nodes run this build; the commands are the current
+     * ones.
+     */
+    private List<String> replay(Distribution build) throws Exception {
+        nodes = build;
         InvitationLink link = foundPool();
         SSLContext tls = SSLContext.getInstance("TLS");
         tls.init(
@@ -93,10 +117,10 @@ class PinnedRepliesIT {
                     InvitationLink.trustManager(link.pin(), System::currentTimeMillis)
                 },
                 null);
-        List<String> pinned = Files.readAllLines(PINNED);
+
         List<String> actual = new ArrayList<>();
         try (HttpClient http = HttpClient.newBuilder().sslContext(tls).build()) {
-            for (String line : pinned) {
+            for (String line : Files.readAllLines(PINNED)) {
                 Matcher step = STEP.matcher(line);
                 if (step.matches()) {
                     actual.add(line);
@@ -107,10 +131,8 @@ class PinnedRepliesIT {
                     actual.add(line);
                 }
             }
-        } finally {
-            Files.write(ACTUAL, actual);
         }
-        assertThat(actual).as("the transcript; this run's is in " + ACTUAL).isEqualTo(pinned);
+        return actual;
     }
 
     private InvitationLink foundPool() throws IOException {
@@ -209,8 +231,7 @@ class PinnedRepliesIT {
     private Node start(String person, String command) throws IOException {
         List<String> arguments = new ArrayList<>(List.of(command.split(" ", -1)));
         arguments.add("--data=" + scratch.resolve(person));
-        return resources.add(
-                Node.start(new Distribution(scratch).command(arguments), person, scratch));
+        return resources.add(Node.start(nodes.command(arguments), person, scratch));
     }
 
     private InProcessCli.Run command(String person, String line) {
