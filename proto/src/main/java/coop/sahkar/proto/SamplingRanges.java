@@ -39,7 +39,6 @@ public final class SamplingRanges {
     }
 
     public static Optional<Problem> checkTextBias(List<TextBias> biases) {
-
         List<String> texts = biases.stream().map(TextBias::getText).toList();
         return checkTexts("logit_bias", texts, Limits.MAX_LOGIT_BIAS)
                 .or(() ->

@@ -1,6 +1,7 @@
 package coop.sahkar.client.pool;
 
 import coop.sahkar.client.provider.TimedQueue;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -50,7 +51,7 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
         CoordinatorCall call = new CoordinatorCall(coordinator, time);
         // The protocol has methods of their own for served_by and for images.
         var method =
-                PoolImages.areIn(request)
+                Capabilities.hasImages(request.getChat())
                         ? RestrictedGenerationGrpc.getGenerateWithImagesMethod()
                         : request.getServedByCount() == 0
                                 ? GenerationGrpc.getGenerateMethod()

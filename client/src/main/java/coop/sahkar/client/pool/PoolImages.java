@@ -3,11 +3,9 @@ package coop.sahkar.client.pool;
 import com.google.protobuf.ByteString;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.provider.Failure;
-import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatImage;
-import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.Base64;
 
 /** Images in requests to a pool. Where the pool cannot take them, another provider may. */
@@ -48,10 +46,6 @@ final class PoolImages {
                                     .formatted(MAX_CHAT_BYTES >> 20)));
         }
         return chat;
-    }
-
-    static boolean areIn(GenerateRequest request) {
-        return Capabilities.hasImages(request.getChat());
     }
 
     static Failure refusal(String message) {

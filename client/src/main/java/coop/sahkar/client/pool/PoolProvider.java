@@ -20,6 +20,7 @@ import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Internal;
 import coop.sahkar.proto.ReasoningSupport;
 import coop.sahkar.proto.time.Time;
@@ -363,7 +364,7 @@ public final class PoolProvider implements Provider {
     public OptionalInt countTokens(InferenceRequest request, String model) {
         GenerateRequest message = PoolMessages.input(request, model, "").build();
         var method =
-                PoolImages.areIn(message)
+                Capabilities.hasImages(message.getChat())
                         ? RestrictedGenerationGrpc.getCountTokensWithImagesMethod()
                         : request.options().servedBy().isEmpty()
                                 ? GenerationGrpc.getCountTokensMethod()

@@ -9,6 +9,7 @@ import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
+import coop.sahkar.proto.Capabilities;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
@@ -32,7 +33,6 @@ import org.jspecify.annotations.Nullable;
  * lost mid-stream, the generation resumes through another one, after the text already received.
  */
 final class PoolResponse implements Answer {
-
     /** How long to look for another coordinator after losing one mid-stream. */
     private static final long RESUME_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
@@ -156,7 +156,6 @@ final class PoolResponse implements Answer {
             case STARTED -> {
                 ring.addDiscovered(event.getStarted().getCoordinatorsList());
                 output.onStarted(event.getStarted());
-
                 promptTokens = event.getStarted().getPromptTokens();
                 latestProgress = Optional.of(new Progress(Progress.Phase.PREFILL, 0, promptTokens));
                 yield first
@@ -219,13 +218,13 @@ final class PoolResponse implements Answer {
         }
         Failure failure = PoolMessages.failure(problem);
         boolean imagesRefused =
-                failure.kind() == FailureKind.BAD_REQUEST && PoolImages.areIn(request);
+                failure.kind() == FailureKind.BAD_REQUEST
+                        && Capabilities.hasImages(request.getChat());
         return new AnswerEvent.Failed(imagesRefused ? failure.ownLimit() : failure);
     }
 
     private AnswerEvent onCallEnd(Status status) {
         String address = current.coordinator().address().toString();
-
         if (status.getCode() == Status.Code.UNAVAILABLE && !receivedEvent && !cancelled) {
             unreachable.add(address);
             return tryNextCoordinator()

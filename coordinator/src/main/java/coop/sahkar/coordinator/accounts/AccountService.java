@@ -32,7 +32,6 @@ import java.util.stream.Stream;
  * coop.sahkar.coordinator.state.command.LogUnavailableException} while the log cannot be written.
  */
 public final class AccountService extends AdminServiceBase {
-
     /** Anyone can become a guest, and each key is an entry in the replicated log. */
     public static final int MAX_GUEST_KEYS_PER_HOUR = 10;
 

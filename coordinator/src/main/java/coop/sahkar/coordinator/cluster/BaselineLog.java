@@ -28,12 +28,12 @@ public final class BaselineLog implements ReplicatedLog {
 
     /** Says what to do while the pool is below the baseline; empty once it has reached it. */
     public static Optional<String> belowBaseline(PoolState state) {
-        int level = state.cluster().level();
-        return !isBelowBaseline(state)
-                ? Optional.empty()
-                : Optional.of(
-                        "the pool is at feature level %d and this release needs %d; upgrade the other coordinators, which 'sahkar coordinator status' lists"
-                                .formatted(level, FeatureLevel.BASELINE));
+        if (!isBelowBaseline(state)) {
+            return Optional.empty();
+        }
+        return Optional.of(
+                "the pool is at feature level %d and this release needs %d; upgrade the other coordinators, which 'sahkar coordinator status' lists"
+                        .formatted(state.cluster().level(), FeatureLevel.BASELINE));
     }
 
     @Override

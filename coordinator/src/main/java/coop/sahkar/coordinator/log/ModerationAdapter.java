@@ -47,7 +47,6 @@ final class ModerationAdapter {
             case SET_NOTICE -> new Command.SetNotice(entry.getSetNotice());
             case SET_LOCKDOWN -> new Command.SetLockdown(read(entry.getSetLockdown()));
             case REPORT_RESPONSE -> new Command.ReportResponse(read(entry.getReportResponse()));
-
             default ->
                     throw new IllegalStateException(
                             "not a command of moderation: " + entry.getCommandCase());

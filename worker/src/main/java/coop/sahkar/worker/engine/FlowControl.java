@@ -95,7 +95,6 @@ final class FlowControl {
         }
         CreditWindow window = session.downstreamState().window();
         boolean congested = links.isCongested(next);
-
         // A head plans no chunk that a stage has no room for, so the first ones need no credit.
         long planned =
                 session.waitingRows() == 0 || session.downstreamState().isResending()

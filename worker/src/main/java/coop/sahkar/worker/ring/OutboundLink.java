@@ -138,7 +138,7 @@ final class OutboundLink {
         return new LinkStatus(kind, estimate.roundTripNanos());
     }
 
-    /** Measures the round trip, if the link is open and idle . */
+    /** Measures the round trip, if the link is open and idle. */
     synchronized void ping() {
         if (state == State.OPEN && socket != null && estimate.onSend(0, true, time.nanoTime())) {
             expectedAcks.add(new ExpectedAck(true, false));

@@ -108,7 +108,6 @@ class PipelinedDraftsTest {
     @Test
     void aRouteWithoutACostSurveyGetsNoDraftTrees() {
         RingSimulation ring = ring(1, false).with(ROUTE, 2000, 32);
-
         ring.tamper =
                 message ->
                         message instanceof CostSurvey survey

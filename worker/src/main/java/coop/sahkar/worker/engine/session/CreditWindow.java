@@ -59,7 +59,7 @@ public final class CreditWindow {
         outstandingBytes += frame.hidden().remaining();
     }
 
-    /** Forgets the rows that were sent: the receiver has dropped them, or grants no credit. */
+    /** Forgets the rows that were sent: the receiver has computed or dropped them. */
     void clear() {
         outstanding.clear();
         outstandingBytes = 0;

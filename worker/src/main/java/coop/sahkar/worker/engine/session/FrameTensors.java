@@ -31,7 +31,6 @@ public final class FrameTensors {
             return null;
         }
         RouteStage sender = session.ticket().stages().get(session.index() - 1);
-
         return ComputeFaults.inFrame(
                 "Worker %s produced NaN or infinite hidden states in layers %d to %d."
                         .formatted(

@@ -13,6 +13,7 @@ import coop.sahkar.governance.Account;
 import coop.sahkar.governance.DonorProfile.Field;
 import coop.sahkar.governance.reply.Profile;
 import java.util.LinkedHashMap;
+import java.util.Locale;
 import java.util.Map;
 
 /** The HTTP endpoints for the fields of the caller's profile, such as the public name. */
@@ -46,7 +47,10 @@ public final class ProfileRoutes {
         if (!field.isDated() && !body.has(field.parameter())) {
             throw new InvalidRequestException(
                     field.parameter(),
-                    "%s is missing; DELETE removes it.".formatted(field.parameter()));
+                    "%s is missing; DELETE removes the %s."
+                            .formatted(
+                                    field.parameter(),
+                                    field.name().toLowerCase(Locale.ROOT).replace('_', ' ')));
         }
         profiles.set(request.caller(), field, body.text(field.parameter(), ""));
         return profile(request);

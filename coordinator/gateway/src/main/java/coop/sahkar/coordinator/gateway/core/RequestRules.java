@@ -29,7 +29,6 @@ import org.jspecify.annotations.Nullable;
  * methods are pure. Errors use the field names of the HTTP API.
  */
 public final class RequestRules {
-
     /** A generous limit on the length of a model id, including its digest. */
     static final int MAX_MODEL_CHARS = 256;
 

@@ -52,7 +52,6 @@ final class ExtendedSamplingReader {
      */
     static void read(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
         ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
-
         readDry(fields, extended, adjusted);
         readXtc(fields, extended, adjusted);
         readDynamicTemperature(fields, sampling);

@@ -694,7 +694,12 @@ public final class ModelsCommand extends Subcommand {
                 "context_missing_bytes",
                 ModelStates.hasReducedContext(coverage) ? coverage.getContextMissingBytes() : 0);
         fields.put("ready", model.ready());
-        fields.put("state", ModelStates.label(coverage.getState()));
+        // The status may come from a coordinator that does not list the model yet.
+        boolean onlyKnownReady = model.ready() && coverage.getModelId().isEmpty();
+        fields.put(
+                "state",
+                ModelStates.label(
+                        onlyKnownReady ? ModelState.MODEL_STATE_READY : coverage.getState()));
         fields.put("pinned", coverage.getPinned());
         fields.put("vision", model.vision());
         fields.put("needed_bytes", coverage.getNeededBytes());

@@ -77,7 +77,6 @@ final class VirtualWorker {
 
         this.id = id;
         this.hardware = hardware;
-
         this.world = world;
         this.random = random;
         this.directory = new VirtualSessionDirectory(this, world.ring());
