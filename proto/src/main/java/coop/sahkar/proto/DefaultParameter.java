@@ -12,8 +12,8 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The request parameters for which a model can have a default, with their names in GGUF files. The
- * replicated state validates defaults, so a changed name or range needs a feature level.
+ * The request parameters for which a model can have a default, with their names in GGUF files.
+ * Pools store defaults under their own names, so never rename one.
  */
 @Internal
 public enum DefaultParameter {

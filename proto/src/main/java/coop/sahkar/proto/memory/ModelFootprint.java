@@ -302,8 +302,8 @@ public record ModelFootprint(
     }
 
     /**
-     * What a worker with llama.cpp b4916 allocates. A recurrent layer gets about as much memory for
-     * its states as an attention layer for its KV cache.
+     * The most sequences of any mode. A recurrent layer gets about as much memory for its states as
+     * an attention layer for its KV cache.
      */
     private int sequenceLimit(int kvCells) {
         if (!profile.isHybrid() || profile.kvBytesPerPosition().max() == 0) {

@@ -55,7 +55,7 @@ class ModelFootprintTest {
     void aWorkerWithoutFlashAttentionIsPlannedWithItsWholeCaches() {
         int cells = 1 << 20;
         assertThat(SLIDING.cacheBytes(BOTH, cells, KvMode.LEGACY)).isEqualTo(2 * KV * cells);
-        assertThat(HYBRID.cacheBytes(FIRST, cells, KvMode.LEGACY)).isEqualTo(42 * 3 * STATE);
+        assertThat(HYBRID.cacheBytes(FIRST, cells, KvMode.LEGACY)).isEqualTo(KV * cells);
     }
 
     @ParameterizedTest

@@ -96,7 +96,6 @@ final class LinkSchedulerTest {
         final List<StageMessage> received = new ArrayList<>();
         final Map<Integer, Integer> incomplete = new HashMap<>();
         Consumer<StageMessage> receiver = _ -> {};
-        int pieces;
         boolean pacing;
 
         Link(Home from, Home to) {
@@ -138,7 +137,6 @@ final class LinkSchedulerTest {
         }
 
         void arrive(Piece<StageMessage> piece) {
-            pieces++;
             if (piece.wantsAck()) {
                 long receivedNanos = now + to.clockOffset;
                 to.transmit(
