@@ -538,7 +538,8 @@
                                     <arg>-XDuseStringTable=true</arg>
                                     <arg>--should-stop=ifError=FLOW</arg>
                                     <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
-                                    <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/target/generated-.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=coop.sahkar -XepOpt:NullAway:UnannotatedSubPackages=coop.sahkar.proto.v1 -XepOpt:NullAway:HandleTestAssertionLibraries=true</arg>
+                                    <!-- Playwright marks most results as nullable; in a test, a null fails either way. -->
+                                    <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/target/generated-.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=coop.sahkar -XepOpt:NullAway:UnannotatedSubPackages=coop.sahkar.proto.v1,com.microsoft.playwright -XepOpt:NullAway:HandleTestAssertionLibraries=true</arg>
                                     <arg>${lint}</arg>
                                     <arg>-Werror</arg>
                                 </compilerArgs>
