@@ -77,7 +77,6 @@ class PinnedRepliesIT {
     private final ResourceScope resources = new ResourceScope();
     private final List<JsonNode> replies = new ArrayList<>();
     private String baseUrl = "";
-    private Distribution nodes;
 
     @AfterEach
     void stop() {
@@ -107,9 +106,8 @@ class PinnedRepliesIT {
      * Returns the transcript of a pool whose nodes run this build; the commands are the current
      * ones.
      */
-    private List<String> replay(Distribution build) throws Exception {
-        nodes = build;
-        InvitationLink link = foundPool();
+    private List<String> replay(Distribution nodes) throws Exception {
+        InvitationLink link = foundPool(nodes);
         SSLContext tls = SSLContext.getInstance("TLS");
         tls.init(
                 null,
@@ -124,7 +122,7 @@ class PinnedRepliesIT {
                 Matcher step = STEP.matcher(line);
                 if (step.matches()) {
                     actual.add(line);
-                    mask(run(http, step.group(1), step.group(2), fill(step.group(3))))
+                    mask(run(nodes, http, step.group(1), step.group(2), fill(step.group(3))))
                             .lines()
                             .forEach(output -> actual.add(("  " + output).stripTrailing()));
                 } else if (line.startsWith("#")) {
@@ -135,10 +133,11 @@ class PinnedRepliesIT {
         return actual;
     }
 
-    private InvitationLink foundPool() throws IOException {
+    private InvitationLink foundPool(Distribution nodes) throws IOException {
         String address = resources.add(new ReservedPort()).address();
         Node coordinator =
                 start(
+                        nodes,
                         "host",
                         "coordinator init --public %s --listen %<s --raft-listen 127.0.0.1:0"
                                         .formatted(address)
@@ -152,9 +151,10 @@ class PinnedRepliesIT {
         return link;
     }
 
-    private String run(HttpClient http, String person, String verb, String rest) throws Exception {
+    private String run(Distribution nodes, HttpClient http, String person, String verb, String rest)
+            throws Exception {
         switch (verb) {
-            case "start" -> start(person, rest);
+            case "start" -> start(nodes, person, rest);
             case "await" -> {
                 String[] pathAndText = rest.split(" ", 2);
                 await(rest)
@@ -228,7 +228,7 @@ class PinnedRepliesIT {
         return http.send(request.build(), BodyHandlers.ofString());
     }
 
-    private Node start(String person, String command) throws IOException {
+    private Node start(Distribution nodes, String person, String command) throws IOException {
         List<String> arguments = new ArrayList<>(List.of(command.split(" ", -1)));
         arguments.add("--data=" + scratch.resolve(person));
         return resources.add(Node.start(nodes.command(arguments), person, scratch));

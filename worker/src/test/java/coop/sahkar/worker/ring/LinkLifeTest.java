@@ -78,7 +78,7 @@ final class LinkLifeTest {
                         LinkHello.newBuilder()
                                 .setProtocol(ProtocolVersions.ours())
                                 .setWorkerId(id)
-                                .addCodecs(HiddenCodecMessage.HIDDEN_CODEC_F16))
+                                .addCodecs(HiddenCodecMessage.HIDDEN_CODEC_F32))
                 .build();
     }
 

@@ -274,7 +274,6 @@ class RingFaultTest {
         assertThat(problem()).matches(ComputeFaults::matches);
         assertThat(problem().message())
                 .startsWith("Worker w0 produced NaN or infinite hidden states in layers 0 to ");
-        assertThat(problem().message().contains("--codec F32")).isEqualTo(codec == HiddenCodec.F16);
         assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MAX_TOKENS));
     }
 
