@@ -77,6 +77,8 @@
         <grpc.version>1.86.0</grpc.version>
         <!-- The last release with a native executable of the generator. -->
         <protoc-gen-grpc.version>1.83.1</protoc-gen-grpc.version>
+        <!-- Generated classes refuse an older runtime, and programs of the baseline may still have this one. -->
+        <protoc.version>4.36.2</protoc.version>
         <protobuf.version>4.37.1</protobuf.version>
         <ratis.version>3.3.0</ratis.version>
         <armeria.version>1.36.0</armeria.version>

@@ -12,8 +12,6 @@
     <description>The wire contract: messages, services, and the few value types, codecs and limits both ends share.</description>
 
     <properties>
-        <!-- The generated classes fall through in switches. Error Prone still checks the other code for that. -->
-        <lint>-Xlint:all,-processing,-serial,-classfile,-restricted,-fallthrough</lint>
         <!-- What the client needs runs where its users are; only its tests know newer Java. -->
         <maven.compiler.release>17</maven.compiler.release>
         <maven.compiler.testRelease>25</maven.compiler.testRelease>
@@ -102,7 +100,7 @@
                 <groupId>io.github.ascopes</groupId>
                 <artifactId>protobuf-maven-plugin</artifactId>
                 <configuration>
-                    <protoc>${protobuf.version}</protoc>
+                    <protoc>${protoc.version}</protoc>
                     <plugins>
                         <plugin kind="binary-maven">
                             <groupId>io.grpc</groupId>

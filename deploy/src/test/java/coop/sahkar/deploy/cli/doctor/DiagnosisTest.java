@@ -242,7 +242,7 @@ class DiagnosisTest {
                         "Worker a is fetching blocks 0 to 3 (60 %).", "wait",
                         "It waits for workers: no worker has them and no publisher offers them.",
                                 "sahkar publish",
-                        "Worker a, which is to serve blocks 0 to 3, is away.", "start that worker",
+                        "Worker a, which is to serve blocks 0 to 3, is offline.", "start that worker",
                         "Worker a, which is assigned layers 0 to 3, is offline.",
                                 "start that worker",
                         "Worker a failed with blocks 0 to 3: no disk.", "that worker's machine",
