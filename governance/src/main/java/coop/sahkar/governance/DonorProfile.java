@@ -16,21 +16,21 @@ public record DonorProfile(String publicName, String application, long appliedAt
      * follow from a row.
      */
     public enum Field {
-        PUBLIC_NAME("public-name", "name", false),
-        APPLICATION("application", "text", true);
+        PUBLIC_NAME("/v1/account/public-name", "name", false),
+        APPLICATION("/v1/account/application", "text", true);
 
-        private final String slug;
+        private final String path;
         private final String parameter;
         private final boolean dated;
 
-        Field(String slug, String parameter, boolean dated) {
-            this.slug = slug;
+        Field(String path, String parameter, boolean dated) {
+            this.path = path;
             this.parameter = parameter;
             this.dated = dated;
         }
 
         public String path() {
-            return "/v1/account/" + slug;
+            return path;
         }
 
         /** The name of its text in the request's body. */

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.docs;
 
 import coop.sahkar.governance.AccessPolicy;
+import coop.sahkar.governance.DonorProfile;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.vote.VotingRules;
@@ -91,6 +92,7 @@ final class SourceIndex {
                         .forEach(found -> routes.add(found.group(1)));
             }
         }
+        Stream.of(DonorProfile.Field.values()).forEach(field -> routes.add(field.path()));
         return routes;
     }
 
