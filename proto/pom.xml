@@ -29,6 +29,8 @@
         <dependency>
             <groupId>com.google.protobuf</groupId>
             <artifactId>protobuf-java</artifactId>
+            <!-- A newer one has overloads that javac would bind to. The other modules run with the latest. -->
+            <version>${protoc.version}</version>
         </dependency>
         <dependency>
             <groupId>io.grpc</groupId>
