@@ -2,13 +2,15 @@ package coop.sahkar.deploy.cli.doctor;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.linecorp.armeria.common.HttpResponse;
-import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.TlsKeyPair;
 import com.linecorp.armeria.server.Server;
 import coop.sahkar.base.datafolder.CaBootstrap;
 import coop.sahkar.base.net.PublicAddress;
+import coop.sahkar.coordinator.gateway.core.Json;
 import coop.sahkar.deploy.cli.doctor.Finding.Urgency;
+import coop.sahkar.governance.reply.PoolReplies.Health;
+import coop.sahkar.governance.reply.PoolReplies.PublicCertificate;
+import coop.sahkar.governance.reply.ReplyJson;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.SystemStage;
@@ -22,6 +24,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -39,7 +42,7 @@ class PublicAddressCheckTest {
     @TempDir private Path scratch = Path.of("");
     private final List<Server> servers = new ArrayList<>();
     private final Instant issued = Instant.now();
-    private volatile String certificateStatus = "{\"trusted\": true, \"problem\": null}";
+    private volatile PublicCertificate certificateStatus = certificate(true, "");
     private Instant now = issued;
     private boolean acceptsWorkers = true;
     private boolean onServer = true;
@@ -85,18 +88,32 @@ class PublicAddressCheckTest {
                                 issued.toEpochMilli())
                         .credentials()
                         .orElseThrow();
+        Health health =
+                new Health(
+                        "ready",
+                        List.of(),
+                        Optional.of(poolId),
+                        "alpha",
+                        Optional.of("alpha"),
+                        1,
+                        0,
+                        0,
+                        0);
         Server server =
                 Server.builder()
                         .https(new InetSocketAddress(InetAddress.ofLiteral("127.0.0.1"), 0))
                         .tls(TlsKeyPair.of(credentials.key(), credentials.certificate()))
-                        .service("/health", (_, _) -> HttpResponse.ofJson(Map.of("pool", poolId)))
-                        .service(
-                                "/health/certificate",
-                                (_, _) -> HttpResponse.of(MediaType.JSON, certificateStatus))
+                        .service("/health", (_, _) -> Json.reply(health))
+                        .service("/health/certificate", (_, _) -> Json.reply(certificateStatus))
                         .build();
         servers.add(server);
         server.start().join();
         return server.activeLocalPort();
+    }
+
+    private static PublicCertificate certificate(boolean trusted, String problem) {
+        return new PublicCertificate(
+                "acme", trusted, Optional.empty(), ReplyJson.unlessEmpty(problem));
     }
 
     private PublicAddressCheck newCheck() {
@@ -176,11 +193,11 @@ class PublicAddressCheckTest {
         PublicAddressCheck withoutPublicName = newCheck();
         withoutPublicName.checkCertificateNames(List.of(NAME, "other.test"));
         assertThat(problems(withoutPublicName)).containsExactly(FindingType.CERTIFICATE_LACKS_NAME);
-        certificateStatus = "{\"trusted\": false, \"problem\": \"rate\\nlimited.\"}";
+        certificateStatus = certificate(false, "rate\nlimited.");
         assertThat(check(NAME, port, NAME).findings())
                 .extracting(Finding::message)
                 .contains("Browsers do not trust the certificate of pool.test (rate limited)");
-        certificateStatus = "{\"trusted\": true, \"problem\": \"rate limited\"}";
+        certificateStatus = certificate(true, "rate limited");
         now = issued.plus(Duration.ofDays(25));
         assertThat(problems(check(NAME, port, NAME)))
                 .containsExactly(
