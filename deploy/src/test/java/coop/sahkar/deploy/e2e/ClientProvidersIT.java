@@ -221,7 +221,7 @@ class ClientProvidersIT extends WithPool {
         InferenceRequest request = Questions.brief(pool().model(), "What is a worker?");
         ExtendedOptions none = ExtendedOptions.NONE;
         Map.of(
-                        "top_logprobs must be a number from 0.0 to 20.0",
+                        "top_logprobs must be a number from 0 to 20",
                                 request.with(sampled().logprobs(21).build()),
                         "top_a", request.with(sampled().extended(none.topA(Double.NaN)).build()),
                         "samplers", request.with(sampled().extended(none.samplers("best")).build()),
