@@ -145,7 +145,7 @@ function useAccount() {
   return { loadedAccount: account, reloadAccount };
 }
 
-/** Counts the proposals that await the user's vote. @param {{ proposals: import("./proposal.js").ProposalData[] }} props */
+/** @param {{ proposals: import("./proposal.js").ProposalData[] }} props */
 function PendingVotes({ proposals }) {
   const count = proposals.filter(
     (proposal) => proposal.may_vote && proposal.own_vote === null,

@@ -35,7 +35,7 @@ async function ownKey(member) {
   return (await findDeviceKey(member)) ?? createDeviceKey(member.name);
 }
 
-/** Registers this browser, and returns a new API key. @param {import("./seed.js").Seed} seed */
+/** @param {import("./seed.js").Seed} seed */
 async function redeemRecoveryCode(seed) {
   const code = await deriveKey(seed);
   const member = (await lookUpKey(code)).find((found) => found.recovery_code === code.id);
@@ -56,7 +56,7 @@ async function redeemRecoveryCode(seed) {
   return recoverApiKey(member, device ?? code);
 }
 
-/** Returns the API key for what the user entered. @param {string} entered */
+/** @param {string} entered */
 async function resolveCredential(entered) {
   const text = /sk-sahkar-[\w-]*/.exec(entered)?.[0] ?? entered; // without quotes or "Bearer"
   // Only API keys are sent: anything else may be a mistyped recovery code.
