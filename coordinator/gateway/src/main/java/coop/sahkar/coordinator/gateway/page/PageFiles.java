@@ -69,10 +69,9 @@ public final class PageFiles {
         "response.js",
         "ring.js",
         "sampling.js",
-        "seed.js",
         "served-by.js",
         "sidebar.js",
-        "sign-in.js",
+        "sign-in-prompt.js",
         "signing.js",
         "translations.js",
     };
@@ -109,6 +108,8 @@ public final class PageFiles {
         "record-entry.js",
         "record.js",
         "recovery.js",
+        "seed.js",
+        "sign-in.js",
         "snippets.js",
         "tabs.js",
         "usage.js"

@@ -57,7 +57,7 @@ export function useAbout() {
   return about;
 }
 
-/** @param {About} about */
+/** The base URL for OpenAI clients. @param {About} about */
 export function apiBaseUrl(about) {
   // A home pool has several addresses, and this computer may be unable to reach the public one.
   const local =
@@ -65,7 +65,7 @@ export function apiBaseUrl(about) {
   return `${(local ? UNKNOWN : about).base_url.replace(/(\/v1)?\/?$/, "")}/v1`;
 }
 
-/** @param {string} text */
+/** Renders an operator's text, with its web and e-mail addresses as links. @param {string} text */
 function renderLinked(text) {
   const link = (/** @type {string} */ address) =>
     h(
@@ -100,7 +100,7 @@ export function AboutPool({ about }) {
   );
 }
 
-/** @param {{ about: About | null }} props */
+/** Tells a visitor how to get an account. @param {{ about: About | null }} props */
 export function HowToJoin({ about }) {
   if (about?.open_signup) {
     return h("p", {}, t("signupOpen"), " ", h("a", { href: "invite" }, t("signupSubmit")));

@@ -8,7 +8,7 @@ import { formatNumber, getLanguage, setLanguage, t } from "./i18n.js";
 import { h, render, useEffect, useRef, useState } from "./lib.js";
 import { ReplacementWarning, useMembership } from "./membership.js";
 import { useFetch } from "./requests.js";
-import { DeviceLinkPage, SignInPrompt, useDeviceLink } from "./sign-in.js";
+import { SignInPrompt, useDeviceLink } from "./sign-in-prompt.js";
 import { LANGUAGES } from "./translations.js";
 
 /** @typedef {"chat" | "pool" | "join" | "together" | "operate" | "account" | "invite" | "help"} Page */
@@ -63,6 +63,7 @@ function lazyPage(load) {
 }
 
 const AccountPage = lazyPage(async () => (await import("./account.js")).AccountPage);
+const DeviceLinkPage = lazyPage(async () => (await import("./sign-in.js")).DeviceLinkPage);
 const InvitePage = lazyPage(async () => (await import("./invite.js")).InvitePage);
 const HelpPage = lazyPage(async () => (await import("./help.js")).HelpPage);
 const JoinPage = lazyPage(async () => (await import("./join.js")).JoinPage);
@@ -145,7 +146,7 @@ function useAccount() {
   return { loadedAccount: account, reloadAccount };
 }
 
-/** @param {{ proposals: import("./proposal.js").ProposalData[] }} props */
+/** Counts the proposals that await the user's vote. @param {{ proposals: import("./proposal.js").ProposalData[] }} props */
 function PendingVotes({ proposals }) {
   const count = proposals.filter(
     (proposal) => proposal.may_vote && proposal.own_vote === null,

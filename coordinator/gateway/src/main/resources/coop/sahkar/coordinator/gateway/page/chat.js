@@ -257,7 +257,7 @@ function KeyRequired({ about }) {
   );
 }
 
-/** @param {Model} model */
+/** The model's name, with its state unless it is ready. @param {Model} model */
 function describeModel({ id, state, load_percent = 0, needs_anyone }) {
   const states = /** @type {Record<string, string>} */ ({
     on_demand: t("model_on_demand"),

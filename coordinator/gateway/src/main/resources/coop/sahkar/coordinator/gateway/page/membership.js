@@ -109,7 +109,7 @@ export function useMembership(account, pollMillis) {
   return member && membership?.member.name === account?.account ? membership : null;
 }
 
-/** @param {{ membership: Membership }} props */
+/** Shown on every page: an unnoticed replacement takes the member's vote. @param {{ membership: Membership }} props */
 export function ReplacementWarning({ membership }) {
   const { member, key, signs, reload } = membership;
   const action = useAction();

@@ -126,7 +126,7 @@ export function useAction() {
   return { busy, error: renderError(error), run };
 }
 
-/** @param {{ required?: boolean }} props */
+/** The `reason` field of an operator's form. @param {{ required?: boolean }} props */
 export function ReasonInput({ required = false }) {
   return h(
     "label",

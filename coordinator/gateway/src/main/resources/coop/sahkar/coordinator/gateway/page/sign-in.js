@@ -20,8 +20,6 @@ import {
 
 /** @typedef {import("./signing.js").Member} Member */
 
-/** Longer than the anchors of the account page. */
-const LINK_FRAGMENT = /^#[\w-]{16}/;
 const LINK_SECRET = /^#([\w-]{22})(?![\w-])/;
 
 /** @param {string} apiKey */
@@ -35,7 +33,7 @@ async function ownKey(member) {
   return (await findDeviceKey(member)) ?? createDeviceKey(member.name);
 }
 
-/** @param {import("./seed.js").Seed} seed */
+/** Registers this browser, and returns a new API key. @param {import("./seed.js").Seed} seed */
 async function redeemRecoveryCode(seed) {
   const code = await deriveKey(seed);
   const member = (await lookUpKey(code)).find((found) => found.recovery_code === code.id);
@@ -56,7 +54,7 @@ async function redeemRecoveryCode(seed) {
   return recoverApiKey(member, device ?? code);
 }
 
-/** @param {string} entered */
+/** Returns the API key for what the user entered. @param {string} entered */
 async function resolveCredential(entered) {
   const text = /sk-sahkar-[\w-]*/.exec(entered)?.[0] ?? entered; // without quotes or "Bearer"
   // Only API keys are sent: anything else may be a mistyped recovery code.
@@ -77,7 +75,7 @@ async function resolveCredential(entered) {
 }
 
 /** @param {{ about: import("./about.js").About | null, onClose: () => void }} props */
-function SignInForm({ about, onClose }) {
+export function SignInForm({ about, onClose }) {
   const action = useAction();
   const [renewed, setRenewed] = useState(/** @type {import("./lib.js").Children} */ (null));
   const [names, setNames] = useState(/** @type {string[]} */ ([]));
@@ -167,42 +165,6 @@ function SignInForm({ about, onClose }) {
     ),
     h(HowToJoin, { about }),
   );
-}
-
-/** @param {{ about: import("./about.js").About | null }} props */
-export function SignInPrompt({ about }) {
-  const [visible, setVisible] = useState(false);
-  const hide = () => setVisible(false);
-  useEffect(() => {
-    const show = () => setVisible(true);
-    addEventListener("sahkar-key-required", show);
-    return () => removeEventListener("sahkar-key-required", show);
-  }, []);
-  return visible ? h(SignInForm, { about, onClose: hide }) : null;
-}
-
-/** Removes a device link's fragment from the address bar and the tab's history, and returns it. */
-function takeFragment() {
-  const fragment = location.hash;
-  if (!location.pathname.endsWith("/account") || !LINK_FRAGMENT.test(fragment)) {
-    return "";
-  }
-  history.replaceState(history.state, "", location.pathname);
-  return fragment;
-}
-
-/** The fragment of the device link that this tab was opened with; empty if there is none. */
-export function useDeviceLink() {
-  const [fragment, setFragment] = useState(takeFragment);
-  useEffect(() => {
-    const read = () => {
-      const taken = takeFragment();
-      setFragment((last) => taken || last);
-    };
-    addEventListener("hashchange", read);
-    return () => removeEventListener("hashchange", read);
-  }, []);
-  return { fragment, close: () => setFragment("") };
 }
 
 /** @param {string} fragment */
