@@ -27,7 +27,7 @@ record LinkOffer(String workerId, PeerAddress peer, List<HiddenCodec> codecs) {
     }
 
     LinkHello.Builder hello() {
-        // An older receiver rejects fallback frames, so F32 is all that it is offered.
+        // Only F32 holds every frame; F16 is offered with F32 as its fallback.
         return LinkHello.newBuilder()
                 .setProtocol(ProtocolVersions.ours())
                 .setWorkerId(workerId)
