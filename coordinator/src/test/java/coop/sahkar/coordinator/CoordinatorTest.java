@@ -476,6 +476,7 @@ class CoordinatorTest {
                 new RouteQuery(
                         model,
                         64,
+                        0,
                         Set.of(),
                         List.of(),
                         null,
@@ -549,6 +550,7 @@ class CoordinatorTest {
                 new RouteQuery(
                         model,
                         positions,
+                        0,
                         avoid,
                         List.of(),
                         null,

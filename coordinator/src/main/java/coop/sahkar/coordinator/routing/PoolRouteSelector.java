@@ -123,6 +123,10 @@ public final class PoolRouteSelector implements RouteSelector {
                 request.positions() > 0
                         ? request.positions()
                         : Math.min(limit, maxPositions(needs, offers, limit));
+        if (positions > 0 && positions < Math.min(limit, request.minPositions())) {
+            // The caches held this session before, so they are likely to again.
+            return new RouteResult.NoRoute(full(model));
+        }
         SessionId id = request.session() == null ? sessionIds.get() : request.session();
         RouteCriteria terms =
                 RouteCriteria.of(
@@ -264,12 +268,7 @@ public final class PoolRouteSelector implements RouteSelector {
         ModelRecord model = needs.model();
         List<StageOffer> unloaded = offers.stream().map(StageOffer::withoutLoad).toList();
         if (needs.hasRoute(unloaded, positions)) {
-            return new Problem(
-                    Problem.Kind.OVERLOADED,
-                    "Every worker chain of %s is full now; try again in a moment."
-                            .formatted(model.manifest().name()),
-                    "",
-                    RETRY_MILLIS);
+            return full(model);
         }
         if (needs.hasRoute(offers, 0)) {
             int max = maxPositions(needs, offers, positions);
@@ -300,6 +299,15 @@ public final class PoolRouteSelector implements RouteSelector {
                 "messages",
                 "%s does not read images; use a model with \"vision\" in GET /v1/models, or publish this one with --mmproj."
                         .formatted(model.manifest().name()));
+    }
+
+    private static Problem full(ModelRecord model) {
+        return new Problem(
+                Problem.Kind.OVERLOADED,
+                "Every worker chain of %s is full now; try again in a moment."
+                        .formatted(model.manifest().name()),
+                "",
+                RETRY_MILLIS);
     }
 
     private static Problem tooLong(ModelRecord model, int positions, String bound) {

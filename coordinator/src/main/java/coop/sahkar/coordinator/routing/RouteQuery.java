@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param model a model id, or a name that only one model has
  * @param positions the session's maximum prompt and completion tokens; 0 if unknown, meaning as
  *     many as the model, policy and KV caches allow
+ * @param minPositions the fewest that a paused session can continue with; 0 for any other
  * @param avoid the ids of workers not to use
  * @param prefer workers to keep unless a route without them is clearly faster, because they hold
  *     the session or its shared prefix
@@ -28,6 +29,7 @@ import org.jspecify.annotations.Nullable;
 public record RouteQuery(
         String model,
         int positions,
+        int minPositions,
         Set<String> avoid,
         List<PreferredStage> prefer,
         @Nullable SessionId session,
@@ -61,6 +63,7 @@ public record RouteQuery(
         return new RouteQuery(
                 model,
                 positions,
+                0,
                 Set.of(),
                 List.of(),
                 null,
@@ -87,7 +90,17 @@ public record RouteQuery(
 
     public RouteQuery withCacheScope(String scope) {
         return new RouteQuery(
-                model, positions, avoid, prefer, session, epoch, scope, needs, servedBy, kv);
+                model,
+                positions,
+                minPositions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                scope,
+                needs,
+                servedBy,
+                kv);
     }
 
     public RouteQuery withKv(KvTerms terms) {
@@ -96,12 +109,47 @@ public record RouteQuery(
 
     public RouteQuery withPositions(int length) {
         return new RouteQuery(
-                model, length, avoid, prefer, session, epoch, cacheScope, needs, servedBy, kv);
+                model,
+                length,
+                minPositions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                needs,
+                servedBy,
+                kv);
+    }
+
+    public RouteQuery withMinPositions(int length) {
+        return new RouteQuery(
+                model,
+                positions,
+                length,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                needs,
+                servedBy,
+                kv);
     }
 
     public RouteQuery withServedBy(List<String> accounts) {
         return new RouteQuery(
-                model, positions, avoid, prefer, session, epoch, cacheScope, needs, accounts, kv);
+                model,
+                positions,
+                minPositions,
+                avoid,
+                prefer,
+                session,
+                epoch,
+                cacheScope,
+                needs,
+                accounts,
+                kv);
     }
 
     long affinityBonusMicros() {
@@ -126,6 +174,16 @@ public record RouteQuery(
             Set<Capability> newNeeds,
             KvTerms terms) {
         return new RouteQuery(
-                model, positions, avoid, stages, id, last, cacheScope, newNeeds, servedBy, terms);
+                model,
+                positions,
+                minPositions,
+                avoid,
+                stages,
+                id,
+                last,
+                cacheScope,
+                newNeeds,
+                servedBy,
+                terms);
     }
 }

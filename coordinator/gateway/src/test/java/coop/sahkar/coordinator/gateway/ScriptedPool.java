@@ -292,6 +292,7 @@ public final class ScriptedPool extends StubGatewayPool implements RouteSelector
                 new RouteQuery(
                         MODEL,
                         current.maxPositions(),
+                        0,
                         avoid,
                         List.of(),
                         current.session(),

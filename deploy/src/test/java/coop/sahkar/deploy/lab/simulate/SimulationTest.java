@@ -88,6 +88,13 @@ class SimulationTest {
         assertInvariantsHold(Scenario.small(seed));
     }
 
+    /** In this seed, a worker's loss leaves only a cache that is shorter than a running prompt. */
+    @Test
+    @SystemStage
+    void aPausedResponseWaitsForACacheThatHoldsIt() {
+        assertInvariantsHold(Scenario.small(997_444_756));
+    }
+
     @SeededTest(fixed = 8, campaign = 400)
     @SystemStage
     void generationsLoseNoTokenUnderRepeatedFaults(int seed) {

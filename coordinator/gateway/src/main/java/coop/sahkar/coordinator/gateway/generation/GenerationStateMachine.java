@@ -530,6 +530,7 @@ public final class GenerationStateMachine {
                 new RouteQuery(
                         request.getModel(),
                         positions,
+                        0,
                         avoid,
                         List.of(),
                         null,
@@ -581,7 +582,10 @@ public final class GenerationStateMachine {
         releaseRoute();
         RouteQuery query = routeQuery(avoid);
         Ticket last = plan.ticket();
-        return last == null ? query : query.withPositions(last.maxPositions());
+        return last == null
+                ? query
+                : query.withPositions(last.maxPositions())
+                        .withMinPositions(Math.min(sessionTokens() + 1, last.maxPositions()));
     }
 
     /**
