@@ -29,10 +29,10 @@ final class Layout {
     private final Map<String, ModelAllocation> models;
     private final PrimaryChains chains;
 
-    /** The most memory that a model's new primary shard may take on a worker. */
+    /** The most memory that a model's primary shard may take on a worker. */
     record Limit(String modelId, String workerId, long bytes) {}
 
-    private Layout(PlanInput input) {
+    private Layout(PlanInput input, Set<Limit> limits) {
         this.input = input;
         this.active = new ActiveShards(input);
         this.models = ModelAllocation.of(input);
@@ -48,16 +48,14 @@ final class Layout {
                                         active.assigned(spec.id()))));
         models().forEach(model -> model.reconnectOrphans(workers));
         this.chains = new PrimaryChains(input, active, workers);
+        limits.forEach(limit ->
+                model(limit.modelId).memoryLimits.merge(limit.workerId, limit.bytes, Math::min));
         models().forEach(chains::choose);
     }
 
     /** Places the primary chains; {@link #complete} adds the rest. */
     static Layout of(PlanInput input, Set<Limit> limits) {
-        Layout layout = new Layout(input);
-        limits.forEach(limit ->
-                layout.model(limit.modelId)
-                        .memoryLimits
-                        .merge(limit.workerId, limit.bytes, Math::min));
+        Layout layout = new Layout(input, limits);
         layout.models().forEach(layout.chains::place);
         layout.models().stream()
                 .sorted(Comparator.comparingLong(model -> -model.spec().demand()))
@@ -77,7 +75,8 @@ final class Layout {
                                         .map(model ->
                                                 model.withDraft(0)
                                                         .withAbsence(PlanModel.Absence.NONE))
-                                        .toList()));
+                                        .toList()),
+                        Set.of());
         layout.models().forEach(layout.chains::place);
         return layout;
     }

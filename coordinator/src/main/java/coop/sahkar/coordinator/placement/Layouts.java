@@ -53,7 +53,8 @@ final class Layouts {
     /**
      * Places the models in order. If one finds no room, searches for the layout that serves it and
      * slows the others least. One candidate places it first. In a small pool, a candidate that
-     * still leaves a model out branches: some new shard of the others has to be smaller.
+     * still leaves a model out branches: some new shard of the others has to be smaller, or one of
+     * them has to switch to its spares.
      */
     private static Layout pack(PlanInput input) {
         Layout usual = Layout.of(input, Set.of());
@@ -85,7 +86,7 @@ final class Layouts {
                         new Layout.Limit(
                                 shard.model().id(), shard.worker().id(), shard.memoryBytes() - 1));
                 if (small
-                        && shard.active() == null
+                        && (shard.active() == null || hasServingDetour(shard))
                         && tried.size() < MAX_PACKINGS
                         && tried.add(limits)) {
                     candidates.add(new Packing(Layout.of(input, limits), limits));
@@ -93,6 +94,15 @@ final class Layouts {
             }
         }
         return usual;
+    }
+
+    /** True if the shard's model is also served without the shard's worker. */
+    private static boolean hasServingDetour(PlannedShard shard) {
+        List<PlannedShard> others =
+                shard.model().shards().stream()
+                        .filter(other -> other.worker() != shard.worker() && other.isServing())
+                        .toList();
+        return shard.model().spec().hasRoute(PlannedShard.replicas(others));
     }
 
     private static List<ModelAllocation> others(Layout layout, List<String> ids) {

@@ -84,6 +84,9 @@ final class PrimaryChains {
         List<PlannedShard> usable = new ArrayList<>(model.shards());
         usable.removeIf(
                 shard -> rules.needsImages() && !shard.worker().supportsImages(shard.span()));
+        usable.removeIf(shard ->
+                shard.memoryBytes()
+                        > model.memoryLimits.getOrDefault(shard.worker().id(), Long.MAX_VALUE));
         List<Integer> sizes =
                 usable.stream().map(PlannedShard::kvCells).distinct().sorted().toList();
         return bestOfSizes(

@@ -131,6 +131,11 @@ class PlacementHistoryTest {
         runWithAndWithoutGuests(8_347);
     }
 
+    @Test
+    void aModelSwitchesToItsSpareChainToMakeRoomForAnother() {
+        runWithAndWithoutGuests(1_470_767_861);
+    }
+
     private static void runWithAndWithoutGuests(long number) {
         History alone = new History(number);
         History withGuests = new History(number);

@@ -22,7 +22,17 @@ record Plan(Target target, Step step) {
     /** Returns the next step to the same target, or a fresh plan if there is none. */
     Plan advance(PlanInput input) {
         Plan further = towards(target, input, LoadOrder.EMPTY, Activity.IDLE);
-        return further.assignments().equals(input.current().assignments()) ? next(input) : further;
+        boolean reached =
+                further.assignments().equals(input.current().assignments())
+                        && further.prefetches().isEmpty();
+        return reached ? next(input) : further;
+    }
+
+    /** Returns the workers once they have downloaded this step's prefetches. */
+    List<PlanWorker> downloaded(List<PlanWorker> workers) {
+        return workers.stream()
+                .map(worker -> worker.withOnDisk(prefetches().getOrDefault(worker.id(), List.of())))
+                .toList();
     }
 
     private static Plan towards(

@@ -54,6 +54,9 @@ class PlannerConvergenceTest {
 
     private static final int KEPT_CACHES_SEED = 658_088_132;
 
+    /** Its move waits for a download, during which the assignments stay as they are. */
+    private static final int PREFETCH_SEED = 460_971_396;
+
     private static final int FIXED_SEEDS = 3_000;
 
     /**
@@ -126,7 +129,8 @@ class PlannerConvergenceTest {
                 KEPT_HEAD_PARTS_SEED,
                 KEPT_MIDDLE_PARTS_SEED,
                 KEPT_CACHE_SEED,
-                KEPT_CACHES_SEED
+                KEPT_CACHES_SEED,
+                PREFETCH_SEED
             })
     void convergesForPinnedSeeds(int seed) {
         assertConverges(seed);
@@ -192,12 +196,19 @@ class PlannerConvergenceTest {
         StringBuilder steps = new StringBuilder("\n" + before.assignments());
         Plan plan = null;
         for (int step = 0; step < (strict ? MAX_PLANS : 2 * MAX_PLANS); step++) {
+            List<PlanWorker> reporting = serving(placement, workers);
             PlanInput input =
                     new PlanInput(
-                            serving(placement, workers), List.of(), models, placement, KV, 64);
+                            strict || plan == null ? reporting : plan.downloaded(reporting),
+                            List.of(),
+                            models,
+                            placement,
+                            KV,
+                            64);
             plan = strict || plan == null ? Plan.next(input) : plan.advance(input);
             Placement next = adopted(plan);
-            if (next.assignments().equals(placement.assignments())) {
+            if (next.assignments().equals(placement.assignments())
+                    && (strict || plan.prefetches().isEmpty())) {
                 return placement;
             }
             placement = next;
