@@ -25,7 +25,11 @@ public enum Capability {
             "upgrade it, and run 'sahkar llama' there",
             request -> Capabilities.hasImages(request.getChat())),
     /** Its heads can load a projector. */
-    IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy);
+    IMAGE_ENCODER("image encoding", IMAGE_ROWS.remedy),
+    /** Its tails sample with Gumbel noise if the ticket says so. */
+    GUMBEL_SAMPLING("Gumbel sampling", "upgrade it"),
+    /** Its heads translate the drafts of a model with another vocabulary. */
+    DRAFT_TRANSLATION("draft models of other families", "upgrade it");
 
     private final String description;
     private final String remedy;

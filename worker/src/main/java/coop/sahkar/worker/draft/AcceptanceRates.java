@@ -4,7 +4,7 @@ package coop.sahkar.worker.draft;
  * Estimates one generation's draft token acceptance rate, bucketed by a confidence score. Starts
  * from typical rates as priors.
  */
-final class AcceptanceRates {
+final class AcceptanceRates implements Acceptance {
     /** The prior counts as this many observations. */
     private static final double PRIOR_WEIGHT = 4;
 
@@ -42,15 +42,16 @@ final class AcceptanceRates {
                 0.7);
     }
 
-    void record(int confidence, boolean accepted) {
+    @Override
+    public void record(int confidence, boolean accepted) {
         int bucket = bucket(confidence);
         totalCounts[bucket] = totalCounts[bucket] * DECAY + 1;
         acceptedCounts[bucket] = acceptedCounts[bucket] * DECAY + (accepted ? 1 : 0);
         mean = mean * DECAY + (accepted ? 1 - DECAY : 0);
     }
 
-    /** Returns the probability that a draft token is accepted, given that all earlier ones are. */
-    double probability(int confidence) {
+    @Override
+    public double probability(int confidence) {
         int bucket = bucket(confidence);
         return (acceptedCounts[bucket] + PRIOR_WEIGHT * priors[bucket])
                 / (totalCounts[bucket] + PRIOR_WEIGHT);

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.draft;
 
 /**
- * Corrects a draft model's probabilities by how often its candidates were right in one generation,
- * so that a poor draft model soon costs nothing and a good one is trusted further.
+ * Corrects a source's probabilities by how often its candidates were right in one generation, so
+ * that a poor draft model soon costs nothing and a good one is trusted further.
  */
-final class Calibration {
+final class Calibration implements Acceptance {
     private static final double[] BUCKET_STARTS = {0, 0.05, 0.25, 0.6, 0.9};
 
     /** The assumption that probabilities are right counts as this many accepted tokens. */
@@ -16,7 +16,18 @@ final class Calibration {
     private final double[] expected = new double[BUCKET_STARTS.length];
     private final double[] accepted = new double[BUCKET_STARTS.length];
 
-    void record(double probability, boolean wasAccepted) {
+    /** The confidence is a probability in percent. */
+    @Override
+    public void record(int confidence, boolean wasAccepted) {
+        observe(confidence / 100.0, wasAccepted);
+    }
+
+    @Override
+    public double probability(int confidence) {
+        return correct(confidence / 100.0);
+    }
+
+    void observe(double probability, boolean wasAccepted) {
         int bucket = bucket(probability);
         expected[bucket] = expected[bucket] * DECAY + probability;
         accepted[bucket] = accepted[bucket] * DECAY + (wasAccepted ? 1 : 0);

@@ -2,6 +2,7 @@ package coop.sahkar.worker.draft;
 
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.LoadedStage;
@@ -11,6 +12,7 @@ import coop.sahkar.worker.stage.Stage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.StageFactory;
 import coop.sahkar.worker.stage.StageLostException;
+import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -30,8 +32,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs a small, unsplit draft model for speculative decoding on the same worker as the target
  * model's head. While a token travels through the route, it catches up on the committed tokens and
- * grows each generation's {@link DraftTree}, one level of all trees per batch. One platform thread
- * loads, owns and closes the model, and sleeps when no draft tokens are requested.
+ * grows each generation's {@link DraftTree}, one level of all trees per batch. It may have any
+ * vocabulary; see {@link Translation}. One platform thread loads, owns and closes the model, and
+ * sleeps when no draft tokens are requested.
  */
 public final class DraftModel implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(DraftModel.class);
@@ -47,6 +50,14 @@ public final class DraftModel implements AutoCloseable {
     /** The nodes of one tree that a batch expands. */
     public static final int LEVEL_ROWS = 8;
 
+    /**
+     * The most tokens of a text that the model reads. Earlier ones add little, and slow every row.
+     */
+    public static final int MAX_WINDOW = 4096;
+
+    /** The KV cells, and the positions beyond the window, that one tree may need. */
+    static final int TREE_CELLS = 256;
+
     /** A generation that wants no drafts for this long is considered gone. */
     private static final long IDLE_TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(5);
 
@@ -59,7 +70,7 @@ public final class DraftModel implements AutoCloseable {
     private final Time time;
     private final String name;
     private final StageFactory factory;
-    private final int targetVocabularySize;
+    private final Pairing pairing;
     private final CompletableFuture<Void> ready = new CompletableFuture<>();
     private final CompletableFuture<String> failure = new CompletableFuture<>();
     private final CompletableFuture<Void> stopped = new CompletableFuture<>();
@@ -70,6 +81,11 @@ public final class DraftModel implements AutoCloseable {
     private boolean closing;
     private double nanosPerToken;
     private int nextSlot;
+
+    /** Both are set with the slots. */
+    private Translation.@Nullable Factory translations;
+
+    private int window;
 
     /** One KV cache sequence and the session that uses it. Guarded by the lock. */
     private static final class Slot {
@@ -85,6 +101,14 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
+    /**
+     * What the model needs to know in order to draft for a target.
+     *
+     * @param template the draft model's chat template
+     * @param contextLength the context that the draft model was trained for
+     */
+    public record Pairing(Vocabulary target, ChatTemplate template, int contextLength) {}
+
     /** One generation's part of a batch. */
     private record Work(Slot slot, SlotSource source, DraftTree.Request request) {}
 
@@ -93,14 +117,13 @@ public final class DraftModel implements AutoCloseable {
      *
      * @param name for the thread and the log
      * @param factory loads the model, on the model's own thread
-     * @param targetVocabularySize vocabulary size of the target model
      * @param time expires idle sequences; compute time is measured on the system clock
      */
-    public DraftModel(String name, StageFactory factory, int targetVocabularySize, Time time) {
+    public DraftModel(String name, StageFactory factory, Pairing pairing, Time time) {
         this.time = time;
         this.name = name;
         this.factory = factory;
-        this.targetVocabularySize = targetVocabularySize;
+        this.pairing = pairing;
         this.thread = Thread.ofPlatform().name("draft-" + name).daemon(true).unstarted(this::run);
     }
 
@@ -153,20 +176,21 @@ public final class DraftModel implements AutoCloseable {
         DraftTree tree = new DraftTree(text, this::wakeUp, onDraftReady);
         lock.lock();
         try {
-            Optional<Slot> free =
-                    closing || !drafter.candidates() ? Optional.empty() : findSlot(session);
-            free.ifPresent(slot -> {
-                slot.session = session;
+            Slot slot = closing || !drafter.candidates() ? null : findSlot(session).orElse(null);
+            if (slot != null && translations != null) {
+                Translation translation =
+                        translations.start(drafter.promptLength(), drafter.prompt());
                 SlotSource source =
                         new SlotSource(
                                 slot,
                                 tree,
-                                sampling,
+                                new TreeExpander(tree, slot.cache, translation, sampling),
                                 TimeUnit.MILLISECONDS.toNanos(retainMillis),
                                 text.length);
+                slot.session = session;
                 slot.source = source;
                 drafter.setDraftSource(source);
-            });
+            }
         } finally {
             lock.unlock();
         }
@@ -196,16 +220,18 @@ public final class DraftModel implements AutoCloseable {
     /** A generation's handle on its slot. */
     private final class SlotSource extends TreeDraftSource {
         private final Slot slot;
-        private final Sampling sampling;
+        private final TreeExpander expander;
         private final long retainNanos;
+        private boolean started;
 
         /** The committed tokens that the model has yet to compute, as of its last batch. */
         private int backlog;
 
-        SlotSource(Slot slot, DraftTree tree, Sampling sampling, long retainNanos, int backlog) {
+        SlotSource(
+                Slot slot, DraftTree tree, TreeExpander expander, long retainNanos, int backlog) {
             super(tree);
             this.slot = slot;
-            this.sampling = sampling;
+            this.expander = expander;
             this.retainNanos = retainNanos;
             this.backlog = backlog;
             slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
@@ -246,7 +272,7 @@ public final class DraftModel implements AutoCloseable {
             LoadedStage loaded = factory.open();
             try (Stage stage = loaded.stage();
                     Arena arena = Arena.ofConfined()) {
-                SequencePool pool = createSlots(stage);
+                SequencePool pool = createSlots(stage, Objects.requireNonNull(loaded.vocabulary()));
                 int maxRows = Math.min(MAX_ROWS, stage.shape().maxRows());
                 BatchInput rows = new BatchInput(arena, maxRows, stage.shape().width());
                 ready.complete(null);
@@ -275,7 +301,7 @@ public final class DraftModel implements AutoCloseable {
     }
 
     /** Each generation needs one sequence for its committed tokens and at least one for drafts. */
-    private SequencePool createSlots(Stage stage) throws StageException {
+    private SequencePool createSlots(Stage stage, Vocabulary vocabulary) throws StageException {
         int sequences = stage.shape().maxSequences();
         if (sequences < 2) {
             throw new StageException(
@@ -283,8 +309,13 @@ public final class DraftModel implements AutoCloseable {
                             + " has no memory for the state of its drafts; raise the pool's KV cache size");
         }
         SequencePool pool = new SequencePool(sequences);
+        Translation.Factory paired =
+                Translation.between(pairing.target, vocabulary, pairing.template);
+        int positions = Math.min(stage.shape().kvCells(), pairing.contextLength);
         lock.lock();
         try {
+            translations = paired;
+            window = Math.clamp(Math.max(positions / 2, positions - TREE_CELLS), 2, MAX_WINDOW);
             while (slots.size() < Math.min(SEQUENCES, sequences / 2)) {
                 slots.add(new Slot(new DraftCache(stage, pool)));
             }
@@ -328,6 +359,10 @@ public final class DraftModel implements AutoCloseable {
                             source == null ? null : source.tree().nextRequest(LEVEL_ROWS);
                     if (source != null && request != null && !request.paths().isEmpty()) {
                         slot.expiresAtNanos = time.nanoTime() + IDLE_TIMEOUT_NANOS;
+                        if (!source.started) {
+                            source.started = true;
+                            slot.cache.reset(window);
+                        }
                         work.add(new Work(slot, source, request));
                     }
                 }
@@ -354,47 +389,27 @@ public final class DraftModel implements AutoCloseable {
     }
 
     private void compute(Stage stage, BatchInput rows, List<Work> batch) throws StageException {
-        rows.clear();
-        List<List<DraftCache.Output>> outputs =
-                batch.stream()
-                        .map(work -> work.slot.cache.fill(work.source.tree(), work.request, rows))
-                        .toList();
-        if (rows.count() == 0) {
-            return;
-        }
         long startNanos = Time.system().nanoTime();
+        rows.clear();
+        batch.forEach(work -> work.source.expander.fill(work.request, rows));
         try {
-            stage.compute(rows);
+            if (rows.count() > 0) {
+                stage.compute(rows);
+            }
         } catch (KvCacheFullException e) {
             LOG.debug("{}: {}", name, e.getMessage());
             onKvCacheFull(batch);
             return;
         }
-        for (int i = 0; i < batch.size(); i++) {
-            SlotSource source = batch.get(i).source;
-            source.slot.cache.onComputed();
-            for (DraftCache.Output output : outputs.get(i)) {
-                int vocabulary = Math.min(targetVocabularySize, stage.shape().vocabularySize());
-                source.tree()
-                        .expand(
-                                output.node(),
-                                Candidate.of(
-                                        stage.logits(output.row()),
-                                        vocabulary,
-                                        source.sampling,
-                                        output.node().position() + 1));
-            }
-        }
+        batch.forEach(work -> work.source.expander.onComputed());
         onComputed(batch, rows.count(), Time.system().nanoTime() - startNanos);
     }
 
     private void onComputed(List<Work> batch, int rows, long nanos) {
         lock.lock();
         try {
-            batch.forEach(work ->
-                    work.source.backlog =
-                            work.request.root().position() - work.slot.cache.cached());
-            if (nanosPerToken == 0 || rows <= LEVEL_ROWS) {
+            batch.forEach(work -> work.source.backlog = work.slot.cache.backlog());
+            if (rows > 0 && (nanosPerToken == 0 || rows <= LEVEL_ROWS)) {
                 nanosPerToken =
                         nanosPerToken == 0
                                 ? (double) nanos / rows
@@ -407,8 +422,8 @@ public final class DraftModel implements AutoCloseable {
     }
 
     /**
-     * Handles a full KV cache by evicting finished generations; if there are none, the longest of
-     * the batch continues without draft tokens.
+     * Handles a full KV cache by evicting finished generations; if there are none, the longest text
+     * gets a smaller window, or in the end no draft tokens.
      */
     private void onKvCacheFull(List<Work> batch) {
         lock.lock();
@@ -420,11 +435,13 @@ public final class DraftModel implements AutoCloseable {
                             .toList();
             Slot longest =
                     Collections.max(
-                                    batch,
-                                    Comparator.comparingInt(work -> work.request.root().position()))
-                            .slot;
-            (idle.isEmpty() ? List.of(longest) : idle)
-                    .forEach(slot -> slot.expiresAtNanos = time.nanoTime());
+                            slots,
+                            Comparator.comparingInt(
+                                    slot -> slot.source == null ? 0 : slot.cache.length()));
+            if (!idle.isEmpty() || !longest.cache.shrink()) {
+                (idle.isEmpty() ? List.of(longest) : idle)
+                        .forEach(slot -> slot.expiresAtNanos = time.nanoTime());
+            }
         } finally {
             lock.unlock();
         }

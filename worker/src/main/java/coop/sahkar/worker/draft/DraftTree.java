@@ -10,13 +10,16 @@ import java.util.Objects;
 import java.util.PriorityQueue;
 import java.util.Queue;
 import java.util.function.IntPredicate;
+import java.util.function.Supplier;
+import java.util.function.ToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The possible continuations of one generation, each with the probability that the target model
- * takes it. The draft model grows the tree on its own thread, most probable node first, and prompt
- * lookup adds a line. The head moves the root as tokens are committed, and takes the nodes that are
- * worth a row. Thread-safe.
+ * takes it. The draft model grows the tree on its own thread, most probable node first. Prompt
+ * lookup and the tail's multi-token prediction each add a line, and every source counts by its
+ * measured acceptance. The head moves the root as tokens are committed, and takes the nodes that
+ * are worth a row. Thread-safe.
  */
 public final class DraftTree {
     /** The most nodes that one traversal visits. */
@@ -39,10 +42,10 @@ public final class DraftTree {
     private final Runnable onDemand;
     private final Runnable onGrown;
     private final Calibration calibration = new Calibration();
-    private final AcceptanceRates lookupRates = AcceptanceRates.forPromptLookup();
 
-    /** Of lookups that the draft model contradicts. */
-    private final AcceptanceRates contestedRates = AcceptanceRates.forPromptLookup();
+    private final Line lookup =
+            new Line(AcceptanceRates::forPromptLookup, node -> node.matchLength);
+    private final Line prediction = new Line(Calibration::new, node -> node.predictedPercent);
 
     private int[] text;
     private Node root;
@@ -59,6 +62,9 @@ public final class DraftTree {
 
         /** The length of the match for which prompt lookup proposes the token; 0 if it does not. */
         private int matchLength;
+
+        /** The confidence with which the tail predicts the token; 0 if it does not. */
+        private int predictedPercent;
 
         private boolean expanded;
 
@@ -95,12 +101,57 @@ public final class DraftTree {
             return children.getLast();
         }
 
-        /** The draft model's favourite; null if it has not been asked. */
+        private double confidence() {
+            return Math.max(modelProbability, predictedPercent / (double) PERCENT);
+        }
+
+        /**
+         * The child that the draft model or the tail is surest of; null if neither has proposed
+         * one.
+         */
         private @Nullable Node favourite() {
             return children.stream()
-                    .filter(child -> child.modelProbability > 0)
-                    .max(Comparator.comparingDouble(child -> child.modelProbability))
+                    .filter(child -> child.confidence() > 0)
+                    .max(Comparator.comparingDouble(Node::confidence))
                     .orElse(null);
+        }
+    }
+
+    /**
+     * A source that proposes one child of a node.
+     *
+     * @param contested its acceptance where another child is the favourite
+     * @param confidence its score for a node; 0 unless it proposes that node
+     */
+    private record Line(
+            Acceptance unopposed, Acceptance contested, ToIntFunction<Node> confidence) {
+        Line(Supplier<Acceptance> acceptance, ToIntFunction<Node> confidence) {
+            this(acceptance.get(), acceptance.get(), confidence);
+        }
+
+        private Acceptance acceptance(Node parent, Node child) {
+            Node favourite = parent.favourite();
+            return favourite == null || favourite == child ? unopposed : contested;
+        }
+
+        void score(Node parent, Node child, boolean accepted) {
+            if (confidence.applyAsInt(child) > 0) {
+                acceptance(parent, child).record(confidence.applyAsInt(child), accepted);
+            }
+        }
+
+        /** Raises the proposed child to this source's probability, at its siblings' expense. */
+        void raise(Node parent, double[] probabilities) {
+            for (int i = 0; i < probabilities.length; i++) {
+                Node child = parent.children.get(i);
+                int score = confidence.applyAsInt(child);
+                double own = score == 0 ? 0 : acceptance(parent, child).probability(score);
+                if (own > probabilities[i]) {
+                    double rest = (1 - own) / (1 - probabilities[i]);
+                    Arrays.setAll(probabilities, sibling -> probabilities[sibling] * rest);
+                    probabilities[i] = own;
+                }
+            }
         }
     }
 
@@ -186,11 +237,20 @@ public final class DraftTree {
         return !node.expanded && node.deferredAt != root.position;
     }
 
-    /** Records the draft model's candidates for the token after a node. */
+    /** Replaces the draft model's candidates for the token after a node. */
     public synchronized void expand(Node node, List<Candidate> candidates) {
         node.expanded = true;
+        node.children.forEach(child -> child.modelProbability = 0);
         candidates.forEach(candidate ->
                 node.childFor(candidate.token()).modelProbability = candidate.probability());
+    }
+
+    /** Returns the draft model's candidates for the token after the root. */
+    synchronized List<Candidate> rootCandidates() {
+        return root.children.stream()
+                .filter(child -> child.modelProbability > 0)
+                .map(child -> new Candidate(child.token, child.modelProbability))
+                .toList();
     }
 
     /** Omits a node from requests until the next token is committed. */
@@ -227,24 +287,19 @@ public final class DraftTree {
     private void score(int token) {
         for (Node child : root.children) {
             if (child.modelProbability > 0) {
-                calibration.record(child.modelProbability, child.token == token);
+                calibration.observe(child.modelProbability, child.token == token);
             }
-            if (child.matchLength > 0) {
-                ratesFor(root, child).record(child.matchLength, child.token == token);
-            }
+            lookup.score(root, child, child.token == token);
+            prediction.score(root, child, child.token == token);
         }
     }
 
-    private AcceptanceRates ratesFor(Node parent, Node lookedUp) {
-        return parent.expanded && parent.favourite() != lookedUp ? contestedRates : lookupRates;
-    }
-
-    /** Returns the draft model's most probable line, with confidences in percent. */
+    /** Returns the line of favourites, with confidences in percent. */
     public synchronized DraftTokens line() {
         List<Node> line = favourites();
         return new DraftTokens(
                 line.stream().mapToInt(Node::token).toArray(),
-                line.stream().mapToInt(node -> (int) (PERCENT * node.modelProbability)).toArray());
+                line.stream().mapToInt(node -> (int) (PERCENT * node.confidence())).toArray());
     }
 
     private List<Node> favourites() {
@@ -276,15 +331,13 @@ public final class DraftTree {
         }
     }
 
-    /** Adds the line that the tail predicts after the root, as a draft model's favourites. */
+    /** Adds the line that the tail predicts after the root. */
     synchronized void addPrediction(MtpDrafts drafts) {
         Node node = root;
         for (int i = 0; i < drafts.tokens().size(); i++) {
-            node.children.forEach(child -> child.modelProbability = 0);
-            node.expanded = true;
+            node.children.forEach(child -> child.predictedPercent = 0);
             node = node.childFor(drafts.tokens().get(i));
-            node.modelProbability =
-                    Math.clamp(drafts.percents().get(i), 1, PERCENT) / (double) PERCENT;
+            node.predictedPercent = Math.clamp(drafts.percents().get(i), 1, PERCENT);
         }
     }
 
@@ -396,26 +449,14 @@ public final class DraftTree {
         if (parent.position - root.position >= MAX_DEPTH) {
             return;
         }
-        Node lookedUp =
-                parent.children.stream()
-                        .filter(child -> child.matchLength > 0)
-                        .findFirst()
-                        .orElse(null);
-        double byModel = lookedUp == null ? 0 : calibration.correct(lookedUp.modelProbability);
-        double combined =
-                lookedUp == null
-                        ? 0
-                        : Math.max(
-                                byModel,
-                                ratesFor(parent, lookedUp).probability(lookedUp.matchLength));
-        for (Node child : parent.children) {
-            double probability =
-                    child == lookedUp
-                            ? combined
-                            : calibration.correct(child.modelProbability)
-                                    * (1 - combined)
-                                    / (1 - byModel);
-            queue.add(new Visit(child, visit, visit.probability * probability));
+        double[] probabilities = new double[parent.children.size()];
+        Arrays.setAll(
+                probabilities, i -> calibration.correct(parent.children.get(i).modelProbability));
+        prediction.raise(parent, probabilities);
+        lookup.raise(parent, probabilities);
+        for (int i = 0; i < probabilities.length; i++) {
+            queue.add(
+                    new Visit(parent.children.get(i), visit, visit.probability * probabilities[i]));
         }
     }
 }

@@ -9,8 +9,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Chooses the draft tokens to send after a generation's last token, so that one round trip can
- * yield several tokens. Drafts come from prompt lookup (repeated n-grams) and from a draft model,
- * if there is one, or else from the tail's multi-token prediction block.
+ * yield several tokens. Drafts come from prompt lookup (repeated n-grams) and, where they exist,
+ * from a draft model and the tail's multi-token prediction block.
  *
  * <p>A rejected draft token costs one row of compute in every stage. The drafter therefore sends
  * the number that maximizes expected tokens per unit of time, given the acceptance rate ({@link
@@ -45,6 +45,8 @@ public final class Drafter {
     private final DraftCost cost = new DraftCost();
     private final DraftPipeline pipeline = new DraftPipeline(this);
     private final boolean disabled;
+    private final int promptLength;
+    private final DraftPrompt prompt;
     private DraftSource model = DraftSource.NONE;
     private @Nullable DraftTree tree;
     private long waitDeadlineNanos;
@@ -62,16 +64,31 @@ public final class Drafter {
         this(NO_TOKENS, NO_TOKENS, false);
     }
 
+    /** Creates a drafter for a prompt that is not a chat. */
+    public Drafter(int[] promptTokens, int[] prediction, boolean disabled) {
+        this(promptTokens, DraftPrompt.NONE, prediction, disabled);
+    }
+
     /**
      * Creates a drafter that also uses the caller's predicted output.
      *
-     * @param prompt the tokens that precede the prediction
+     * @param promptTokens the tokens that precede the prediction
      * @param prediction may be empty
      * @param disabled true to disable drafting
      */
-    public Drafter(int[] prompt, int[] prediction, boolean disabled) {
+    public Drafter(int[] promptTokens, DraftPrompt prompt, int[] prediction, boolean disabled) {
         this.disabled = disabled;
-        this.lookup = new PromptLookup(prompt, prediction);
+        this.promptLength = promptTokens.length;
+        this.prompt = prompt;
+        this.lookup = new PromptLookup(promptTokens, prediction);
+    }
+
+    int promptLength() {
+        return promptLength;
+    }
+
+    DraftPrompt prompt() {
+        return prompt;
     }
 
     /** False if drafting is disabled for this generation. */
@@ -110,17 +127,9 @@ public final class Drafter {
         return tree;
     }
 
-    /**
-     * True if the tail's predictions would be used. A draft model, which can fill a long ring,
-     * takes precedence.
-     */
-    public boolean wantsMtp() {
-        return !disabled && (model.equals(DraftSource.NONE) || model instanceof MtpSource);
-    }
-
     /** Adds the drafts that the tail sent with the last of these tokens. */
     public void onMtpDrafts(int[] tokens, int length, MtpDrafts drafts) {
-        if (wantsMtp() && !drafts.tokens().isEmpty()) {
+        if (!disabled && !drafts.tokens().isEmpty()) {
             DraftTree continuations = tree(tokens, length);
             continuations.commit(tokens, length);
             continuations.addPrediction(drafts);

@@ -6,8 +6,8 @@ import java.util.Deque;
 import java.util.Objects;
 
 /**
- * Decides when a tail runs its multi-token prediction block for one session. Pure: time is an
- * argument.
+ * Decides when a tail runs its multi-token prediction block for one session, and how far. Pure:
+ * time is an argument.
  *
  * <p>The block runs when its previous drafts are contradicted or used up. That delays the token,
  * and those of the other sessions in the stage. It pays if the head sends the drafts back and they
@@ -15,11 +15,11 @@ import java.util.Objects;
  * more than that. While it does not pay, the block runs only occasionally, to notice a change.
  */
 public final class MtpPolicy {
-    /**
-     * Drafts per prediction. Later ones are rarely accepted, since each builds on the block's own
-     * output.
-     */
-    public static final int DRAFTS = 3;
+    /** Drafts per prediction, until their acceptance and cost are known. */
+    public static final int FIRST_DEPTH = 3;
+
+    /** Each draft builds on the block's own output, which it was not trained for. */
+    private static final int MAX_DEPTH = 8;
 
     /** While predictions do not pay, one is made per this many tokens. */
     static final int PROBE_INTERVAL = 16;
@@ -33,11 +33,16 @@ public final class MtpPolicy {
 
     private final Deque<Integer> expected = new ArrayDeque<>();
     private int expectedPosition;
+    private boolean lastWasExpected;
     private boolean lastWasPredicted;
     private int savedSincePrediction;
     private int tokensSincePrediction;
     private double savedPerPrediction = 1;
-    private double predictionNanos;
+
+    /** The share of drafts that came back and were accepted, of those whose predecessors were. */
+    private double acceptance = 0.7;
+
+    private double draftNanos;
     private double roundTripNanos;
     private long lastTripNanos;
 
@@ -55,6 +60,10 @@ public final class MtpPolicy {
                     lastTripNanos == 0 ? 0 : average(roundTripNanos, nowNanos - lastTripNanos);
             lastTripNanos = nowNanos;
         }
+        if (lastWasExpected) {
+            acceptance += ((lastWasPredicted && afterDraft ? 1 : 0) - acceptance) * EWMA_WEIGHT / 2;
+        }
+        lastWasExpected = !expected.isEmpty();
         lastWasPredicted = position == expectedPosition++ && Objects.equals(expected.poll(), token);
         if (!lastWasPredicted) {
             expected.clear();
@@ -62,22 +71,32 @@ public final class MtpPolicy {
     }
 
     /**
-     * True if the block should run after the last sampled token.
+     * Returns how many drafts the block should predict after the last sampled token; 0 for none. A
+     * further draft counts only if all before it are accepted, and must then repay its time.
      *
      * @param sessions the sessions that would wait for it, this one included
      */
-    public boolean shouldPredict(int sessions) {
-        boolean pays =
-                roundTripNanos == 0
-                        || NET_SAVING * savedPerPrediction * roundTripNanos
-                                > predictionNanos * sessions;
-        return expected.isEmpty() && (pays || tokensSincePrediction >= PROBE_INTERVAL);
+    public int depth(int sessions) {
+        if (!expected.isEmpty()) {
+            return 0;
+        }
+        if (roundTripNanos == 0) {
+            return FIRST_DEPTH;
+        }
+        double saving = NET_SAVING * roundTripNanos;
+        double cost = draftNanos * sessions;
+        int depth = 1;
+        while (depth < MAX_DEPTH && Math.pow(acceptance, depth + 1) * saving > cost) {
+            depth++;
+        }
+        boolean pays = savedPerPrediction * saving > depth * cost;
+        return pays || tokensSincePrediction >= PROBE_INTERVAL ? depth : 0;
     }
 
     /** Records the drafts that follow the token at {@code position}, and how long they took. */
     public void onPredicted(int position, MtpDrafts drafts, long nanos) {
         savedPerPrediction += (savedSincePrediction - savedPerPrediction) * EWMA_WEIGHT;
-        predictionNanos = average(predictionNanos, nanos);
+        draftNanos = average(draftNanos, nanos / Math.max(1, drafts.tokens().size()));
         savedSincePrediction = 0;
         tokensSincePrediction = 0;
         expected.addAll(drafts.tokens());

@@ -172,7 +172,7 @@ final class GenerationManager {
                                 ? CheckpointPlan.of(start.prompt(), vocabulary::isEndOfGeneration)
                                 : List.of(),
                         start.images().spans(),
-                        start.drafter().wantsMtp() && !start.sampling().embedding(),
+                        start.drafter().candidates() && !start.sampling().embedding(),
                         start.standby());
         return Open.atHead(start.ticket(), start.sampling(), retention, profile, tokens);
     }

@@ -775,7 +775,11 @@ public final class StageCore {
             GenerationEnd end = generation.end();
             if (end != null && !session.profile().standby()) {
                 int cached = Math.min(end.reusedTokens(), end.promptTokens());
-                meter.recordTurn(cached, end.promptTokens() - cached, end.completionTokens());
+                meter.recordTurn(
+                        cached,
+                        end.promptTokens() - cached,
+                        end.completionTokens(),
+                        end.draftsAccepted());
             }
             endEverywhere(session);
             return;

@@ -10,6 +10,7 @@ import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.TextBias;
+import coop.sahkar.worker.draft.DraftPrompt;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.prompt.ChatTurn;
@@ -89,7 +90,8 @@ public record PreparedRequest(
         checkRanges(request);
         SamplingMessage requested =
                 withTextBias(vocabulary, sampling(request, model.chatTemplate()));
-        Sampling sampling = SamplingAdapter.fromWire(withEndTokens(vocabulary, requested));
+        Sampling sampling =
+                SamplingAdapter.fromWire(withEndTokens(vocabulary, requested)).under(ticket);
         Optional<Problem> outOfRange = SamplingAdapter.check(sampling, vocabulary.size());
         if (outOfRange.isPresent()) {
             throw new RejectedRequestException(outOfRange.get());
@@ -126,7 +128,11 @@ public record PreparedRequest(
                 committed,
                 limit,
                 List.copyOf(request.getStopList()),
-                drafter(request, prompt, vocabulary),
+                drafter(
+                        request,
+                        prompt,
+                        vocabulary,
+                        draftPrompt(request, now, Ending.of(request, model))),
                 tokenized.historyRewritten(),
                 tokenized.content());
     }
@@ -146,7 +152,26 @@ public record PreparedRequest(
                         request.hasChat() && ReasoningLimits.allowsReasoning(request, tags));
     }
 
-    private static Drafter drafter(GenerateRequest request, int[] prompt, Vocabulary vocabulary)
+    private static DraftPrompt draftPrompt(
+            GenerateRequest request, LocalDateTime now, Ending ending) {
+        if (!request.hasChat()) {
+            return DraftPrompt.NONE;
+        }
+        return (vocabulary, template) -> {
+            MarkerEscaper typed = MarkerEscaper.of(vocabulary, template);
+            try {
+                ChatImages images = new ChatImages(request.getChat());
+                ChatTemplate.Rendered rendered =
+                        renderChat(request, images, template, now, ending, typed);
+                return typed.tokenize(images.describe(rendered.text()), !rendered.startsWithBos());
+            } catch (RejectedRequestException _) {
+                return new int[0];
+            }
+        };
+    }
+
+    private static Drafter drafter(
+            GenerateRequest request, int[] prompt, Vocabulary vocabulary, DraftPrompt draftPrompt)
             throws RejectedRequestException {
         String prediction = request.getPrediction();
         RejectedRequestException.checkSize(utf8Length(prediction), "prediction");
@@ -155,7 +180,7 @@ public record PreparedRequest(
                 prediction.isEmpty()
                         ? forced.stream().mapToInt(Integer::intValue).toArray()
                         : vocabulary.tokenize(prediction, false, false);
-        return new Drafter(prompt, tokens, request.getWithoutDrafts());
+        return new Drafter(prompt, draftPrompt, tokens, request.getWithoutDrafts());
     }
 
     /** Adapts a tool call grammar to this model's tool call syntax. */
@@ -240,7 +265,8 @@ public record PreparedRequest(
             throws RejectedRequestException {
         MarkerEscaper typed = MarkerEscaper.of(model.vocabulary(), model.chatTemplate());
         ChatImages images = new ChatImages(request.getChat());
-        ChatTemplate.Rendered rendered = renderChat(request, images, model, now, ending, typed);
+        ChatTemplate.Rendered rendered =
+                renderChat(request, images, model.chatTemplate(), now, ending, typed);
         return new Prompt(
                 images.tokenize(rendered.text(), !rendered.startsWithBos(), typed, model),
                 rendered.rewritten());
@@ -250,7 +276,7 @@ public record PreparedRequest(
     private static ChatTemplate.Rendered renderChat(
             GenerateRequest request,
             ChatImages images,
-            HeadHost.HeadModel model,
+            ChatTemplate template,
             LocalDateTime now,
             Ending ending,
             MarkerEscaper typed)
@@ -260,20 +286,19 @@ public record PreparedRequest(
         boolean continuesLast = request.getChat().getContinuesLast();
         List<ChatTurn> completeTurns = continuesLast ? turns.subList(0, turns.size() - 1) : turns;
         String assistantPrefix = continuesLast ? turns.getLast().content() : "";
-        return switch (model.chatTemplate()
-                .render(
-                        completeTurns,
-                        typed.escapeMarkers(conversation.tools()),
-                        ending != Ending.LAST_MESSAGE || continuesLast,
-                        now,
-                        typed.escapeMarkers(conversation.values()))) {
+        return switch (template.render(
+                completeTurns,
+                typed.escapeMarkers(conversation.tools()),
+                ending != Ending.LAST_MESSAGE || continuesLast,
+                now,
+                typed.escapeMarkers(conversation.values()))) {
             case ChatTemplate.Refused refused ->
                     throw new RejectedRequestException(refused.problem());
             case ChatTemplate.Rendered(String text, boolean startsWithBos, boolean rewritten) ->
                     new ChatTemplate.Rendered(
                             text
                                     + (continuesLast || ending == Ending.SKIPPED_REASONING
-                                            ? skipReasoningText(text, model)
+                                            ? skipReasoningText(text, template)
                                             : "")
                                     + assistantPrefix,
                             startsWithBos,
@@ -281,11 +306,8 @@ public record PreparedRequest(
         };
     }
 
-    private static String skipReasoningText(String prompt, HeadHost.HeadModel model) {
-        return model.chatTemplate()
-                .reasoningTags()
-                .map(tags -> tags.skipReasoningText(prompt))
-                .orElse("");
+    private static String skipReasoningText(String prompt, ChatTemplate template) {
+        return template.reasoningTags().map(tags -> tags.skipReasoningText(prompt)).orElse("");
     }
 
     /** The rendered prompt text of a chat. */
@@ -296,7 +318,8 @@ public record PreparedRequest(
         ChatImages images = new ChatImages(request.getChat());
         return images.describe(
                 MarkerEscaper.stripSeparators(
-                        renderChat(request, images, model, now, ending, typed).text()));
+                        renderChat(request, images, model.chatTemplate(), now, ending, typed)
+                                .text()));
     }
 
     private static int[] committed(RunRequest run, Vocabulary vocabulary)

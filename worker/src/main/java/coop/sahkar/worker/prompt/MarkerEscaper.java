@@ -3,7 +3,6 @@ package coop.sahkar.worker.prompt;
 import coop.sahkar.worker.stage.Markers;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.BitSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -162,30 +161,10 @@ public final class MarkerEscaper {
         String[] parts = SEPARATORS.split(prompt, -1);
         IntStream.Builder tokens = IntStream.builder();
         IntStream.of(vocabulary.tokenize(parts[0], addSpecial, true)).forEach(tokens);
-        int[] padding = parts.length > 1 ? padding() : new int[0];
+
         for (int i = 1; i < parts.length; i++) {
-            IntStream.of(continuation(parts[i], padding)).forEach(tokens);
+            IntStream.of(vocabulary.tokenizeContinuation(parts[i], true)).forEach(tokens);
         }
         return tokens.build().toArray();
-    }
-
-    /**
-     * The separator's tokens if the tokenizer prepends a space, as SentencePiece does; else none.
-     */
-    private int[] padding() {
-        int[] tokens = vocabulary.tokenize(SEPARATOR, false, false);
-        byte[] first = tokens.length == 0 ? new byte[0] : vocabulary.piece(tokens[0]);
-        return first.length > 0 && first[0] == ' ' ? tokens : new int[0];
-    }
-
-    /** Tokenizes a part without a prepended space: the padding takes it, and is dropped. */
-    private int[] continuation(String part, int[] padding) {
-        if (padding.length > 0) {
-            int[] padded = vocabulary.tokenize(SEPARATOR + part, false, true);
-            if (Arrays.equals(Arrays.copyOf(padded, padding.length), padding)) {
-                return Arrays.copyOfRange(padded, padding.length, padded.length);
-            }
-        }
-        return vocabulary.tokenize(part, false, true);
     }
 }

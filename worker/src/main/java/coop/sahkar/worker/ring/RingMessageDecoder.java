@@ -178,7 +178,7 @@ public final class RingMessageDecoder {
         return new StageMessage.Open(
                 sealed,
                 wire.getStage(),
-                SamplingAdapter.fromWire(sampling),
+                SamplingAdapter.fromWire(sampling).under(sealed.ticket()),
                 CachedPrefixAdapter.read(wire, sealed.ticket()),
                 encrypted && key == null ? new Encrypted(wire.getTailSecrets()) : key,
                 CachedPrefixAdapter.readProfile(wire, sealed.ticket()));

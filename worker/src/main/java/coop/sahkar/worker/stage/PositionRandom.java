@@ -21,7 +21,15 @@ public final class PositionRandom {
 
     /** A number in {@code [0, 1)}. */
     public static double uniform(long seed, int position) {
-        return (mix(mix(seed) + (position + 1L) * GAMMA) >>> 11) * 0x1.0p-53;
+        return (bits(seed, position) >>> 11) * 0x1.0p-53;
+    }
+
+    static long bits(long seed, int position) {
+        return split(mix(seed), position);
+    }
+
+    static long split(long key, int index) {
+        return mix(key + (index + 1L) * GAMMA);
     }
 
     private static long mix(long bits) {

@@ -1,7 +1,9 @@
 package coop.sahkar.worker.stage;
 
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.SamplerType;
 import coop.sahkar.proto.SamplerType.Parameter;
+import coop.sahkar.proto.Ticket;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.List;
@@ -18,6 +20,8 @@ import org.jspecify.annotations.Nullable;
  * @param dryBreakers the strings that end a repetition for the DRY sampler
  * @param logitBias added to the logits of these tokens; -100 or less bans a token
  * @param seed determines the random choice, together with the position
+ * @param gumbel whether tokens are selected with {@link GumbelNoise}, or else as in 0.4.0, by the
+ *     cumulative distribution; it follows from the ticket
  * @param logprobs 0 for no logprobs; n for the logprobs of the sampled token and the top n - 1
  *     tokens
  * @param grammar a GBNF grammar with a {@code root} rule that constrains sampling; empty for none
@@ -33,6 +37,7 @@ public record Sampling(
         List<String> dryBreakers,
         SortedMap<Integer, Float> logitBias,
         long seed,
+        boolean gumbel,
         int logprobs,
         String grammar,
         int grammarFrom,
@@ -142,6 +147,11 @@ public record Sampling(
                 .build();
     }
 
+    /** Returns a copy that selects tokens by the rule which this ticket names. */
+    public Sampling under(Ticket ticket) {
+        return toBuilder().gumbel(ticket.required().contains(Capability.GUMBEL_SAMPLING)).build();
+    }
+
     public static Builder builder() {
         return new Builder();
     }
@@ -153,6 +163,7 @@ public record Sampling(
                 .dryBreakers(dryBreakers)
                 .logitBias(logitBias)
                 .seed(seed)
+                .gumbel(gumbel)
                 .logprobs(logprobs)
                 .grammar(grammar)
                 .grammarFrom(grammarFrom)
@@ -169,6 +180,7 @@ public record Sampling(
         private List<String> dryBreakers = List.of();
         private SortedMap<Integer, Float> logitBias = Collections.emptySortedMap();
         private long seed;
+        private boolean gumbel;
         private int logprobs;
         private String grammar = "";
         private int grammarFrom;
@@ -209,6 +221,11 @@ public record Sampling(
 
         public Builder seed(long value) {
             seed = value;
+            return this;
+        }
+
+        public Builder gumbel(boolean value) {
+            gumbel = value;
             return this;
         }
 
@@ -254,6 +271,7 @@ public record Sampling(
                     dryBreakers,
                     logitBias,
                     seed,
+                    gumbel,
                     logprobs,
                     grammar,
                     grammarFrom,

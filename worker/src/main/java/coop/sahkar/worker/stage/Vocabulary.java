@@ -1,5 +1,6 @@
 package coop.sahkar.worker.stage;
 
+import java.util.Arrays;
 import java.util.List;
 import java.util.stream.IntStream;
 
@@ -15,6 +16,23 @@ public interface Vocabulary {
      *     it
      */
     int[] tokenize(String text, boolean addSpecial, boolean parseSpecial);
+
+    /**
+     * Tokenizes text that follows other text. SentencePiece would prepend a space, which goes to a
+     * padding character instead.
+     */
+    default int[] tokenizeContinuation(String text, boolean parseSpecial) {
+        String noncharacter = "\uFDD0";
+        int[] padding = tokenize(noncharacter, false, false);
+        byte[] first = padding.length == 0 ? new byte[0] : piece(padding[0]);
+        if (first.length > 0 && first[0] == ' ') {
+            int[] padded = tokenize(noncharacter + text, false, parseSpecial);
+            if (Arrays.equals(Arrays.copyOf(padded, padding.length), padding)) {
+                return Arrays.copyOfRange(padded, padding.length, padded.length);
+            }
+        }
+        return tokenize(text, false, parseSpecial);
+    }
 
     /** Returns a token's bytes, which may be a partial UTF-8 sequence; empty for control tokens. */
     byte[] piece(int token);

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.prompt.ChatTemplate;
 import coop.sahkar.worker.stage.BatchInput;
 import coop.sahkar.worker.stage.KvCacheFullException;
 import coop.sahkar.worker.stage.LoadedStage;
@@ -18,6 +19,7 @@ import coop.sahkar.worker.stage.Vocabulary;
 import coop.sahkar.worker.warmup.ArithmeticStage;
 import java.lang.foreign.Arena;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
@@ -33,11 +35,14 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Uses arithmetic draft models, whose draft tokens can be computed independently. */
 class DraftModelTest {
     private static final int BLOCKS = 2;
-    private static final int CELLS = 400;
+    private static final int CELLS = 600;
     private static final int ROWS = 8;
     private static final int SEQUENCES = 4 * DraftModel.SEQUENCES;
     private static final Sampling GREEDY = Sampling.builder().build();
     private static final int[] TEXT = IntStream.range(0, 100).map(i -> 1 + i * i % 50).toArray();
+
+    private static final DraftModel.Pairing PAIRING =
+            new DraftModel.Pairing(new Numbers(), ChatTemplate.none(), 100_000);
 
     private final Semaphore notifications = new Semaphore(0);
     private DraftModel model = started(CELLS, false);
@@ -61,7 +66,7 @@ class DraftModelTest {
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(stage(cells, recurrent), new Numbers()),
-                        ArithmeticStage.VOCABULARY_SIZE,
+                        PAIRING,
                         TestDefaults.TIME);
         created.launch();
         created.ready().join();
@@ -103,7 +108,7 @@ class DraftModelTest {
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(stage, new Numbers()),
-                        ArithmeticStage.VOCABULARY_SIZE,
+                        PAIRING,
                         TestDefaults.TIME);
         try (failing) {
             failing.launch();
@@ -253,11 +258,43 @@ class DraftModelTest {
     @Test
     void aFullCacheEvictsFinishedSessions() throws Exception {
         model.close();
-        model = started(150, false);
+        model = started(220, false);
         for (int i = 0; i < 6; i++) {
             DraftSource source = attach(new SessionId(1, i), TEXT, 60_000);
             assertThat(awaitDrafts(source, TEXT, 3)).isEqualTo(greedyTokens(TEXT, 3));
             source.close();
+        }
+    }
+
+    /** The model reads the first 16th of its window, and the end of the text. */
+    @Test
+    void aTextBeyondTheCacheIsDraftedFromAWindow() throws Exception {
+        int window = CELLS - DraftModel.TREE_CELLS;
+        int[] all = new Random(1).ints(100_000 + window, 1, 50).toArray();
+        DraftSource source = attach(new SessionId(1, 1), Arrays.copyOf(all, 100_000), 0);
+        for (int length = 100_000; length <= all.length; length += 43) {
+            int omitted = Math.ceilDiv(length - 1 - window, window / 2) * (window / 2);
+            int[] read =
+                    IntStream.range(0, length - omitted)
+                            .map(i -> all[i < window / 16 ? i : i + omitted])
+                            .toArray();
+            assertThat(awaitDrafts(source, Arrays.copyOf(all, length), 3))
+                    .as("after %d tokens", length)
+                    .isEqualTo(greedyTokens(read, 3));
+        }
+    }
+
+    @Test
+    void longTextsShareTheCacheWithSmallerWindows() throws Exception {
+        int[] text = new Random(1).ints(2_000, 1, 50).toArray();
+        List<DraftSource> sources =
+                IntStream.range(0, DraftModel.SEQUENCES)
+                        .mapToObj(i -> attach(new SessionId(1, i), text, 0))
+                        .toList();
+        for (int count = 1; count <= 3; count++) {
+            for (DraftSource source : sources) {
+                assertThat(awaitDrafts(source, text, count)).hasSize(count);
+            }
         }
     }
 
@@ -277,7 +314,7 @@ class DraftModelTest {
                         () -> {
                             throw new StageException("no such file");
                         },
-                        9,
+                        PAIRING,
                         TestDefaults.TIME);
         broken.launch();
         assertThatThrownBy(() -> broken.ready().join()).hasRootCauseMessage("no such file");

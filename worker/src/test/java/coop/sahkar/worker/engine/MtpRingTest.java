@@ -6,7 +6,6 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.SeededTest;
 import coop.sahkar.worker.draft.Drafter;
-import coop.sahkar.worker.draft.MtpPolicy;
 import coop.sahkar.worker.head.GenerationEnd;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.GenerationStartFixture;
@@ -39,11 +38,11 @@ class MtpRingTest {
         Random random = new Random(seed);
         for (RingSimulation.Worker worker : ring.workers.values()) {
             worker.stage.mtp =
-                    position -> {
+                    (position, count) -> {
                         predictions++;
                         ring.elapse(TimeUnit.MICROSECONDS.toNanos(50));
                         List<Integer> tokens =
-                                IntStream.range(position, position + MtpPolicy.DRAFTS)
+                                IntStream.range(position, position + count)
                                         .mapToObj(at ->
                                                 random.nextDouble() < accuracy
                                                         ? text[at - PROMPT.length]

@@ -8,7 +8,7 @@ import coop.sahkar.worker.warmup.ArithmeticStage;
 import java.lang.foreign.ValueLayout;
 import java.util.Arrays;
 import java.util.Objects;
-import java.util.function.IntFunction;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
 /** A stage of a six-layer model that can be made to fail and records which thread closed it. */
@@ -27,7 +27,7 @@ public final class FakeStage extends ArithmeticStage {
     private final int[] minRollbacks = new int[shape().maxSequences()];
 
     /** Returns the drafts from a position on; null for a stage without multi-token prediction. */
-    public @Nullable IntFunction<MtpDrafts> mtp;
+    public @Nullable BiFunction<Integer, Integer, MtpDrafts> mtp;
 
     public Contention contention = Contention.NONE;
 
@@ -195,7 +195,7 @@ public final class FakeStage extends ArithmeticStage {
 
     @Override
     public MtpDrafts predict(int row, int token, int count) {
-        return Objects.requireNonNull(mtp).apply(positions[row] + 2);
+        return Objects.requireNonNull(mtp).apply(positions[row] + 2, count);
     }
 
     @Override

@@ -15,7 +15,6 @@ import coop.sahkar.worker.stage.LoadedStage;
 import coop.sahkar.worker.stage.StageException;
 import coop.sahkar.worker.stage.Vocabulary;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -36,11 +35,11 @@ final class DraftHost {
 
     private static final long RETRY_MILLIS = 60_000;
 
-    /** One token in this many may differ: models of a family differ in a few special tokens. */
-    private static final int TOKENS_PER_ALLOWED_MISMATCH = 100;
-
-    /** A smaller KV cache is useless, because typical texts are longer. */
+    /** A smaller KV cache leaves several generations too little of their texts. */
     private static final int MIN_KV_CELLS = 1024;
+
+    /** Two generations get a whole window, and more share it. */
+    private static final int MAX_KV_CELLS = 2 * DraftModel.MAX_WINDOW;
 
     private final HostOptions options;
     private final ShardFetcher fetcher;
@@ -101,12 +100,9 @@ final class DraftHost {
         }
     }
 
-    /**
-     * Halves the draft model's KV cache, starting at the head's size, until it fits; false if it
-     * cannot. Generations that exceed the cache continue without draft tokens.
-     */
+    /** Halves the draft model's KV cache until it fits; false if it cannot. */
     private static boolean shrinkToFit(HostedDraft draft, long freeBytes) {
-        draft.kvCells = draft.shard.spec.kvCells();
+        draft.kvCells = Math.min(draft.shard.spec.kvCells(), MAX_KV_CELLS);
         while (draft.neededBytes() > freeBytes && draft.kvCells / 2 >= MIN_KV_CELLS) {
             draft.kvCells /= 2;
         }
@@ -227,8 +223,9 @@ final class DraftHost {
         DraftModel model =
                 new DraftModel(
                         draft.spec.modelId(),
-                        () -> open(draft, file, targetVocabulary, stageOptions),
-                        targetVocabulary.size(),
+                        () -> open(draft, file, stageOptions),
+                        new DraftModel.Pairing(
+                                targetVocabulary, file.chatTemplate(), file.contextLength()),
                         time);
         draft.model = model;
         var _ = model.stopped().thenRun(() -> draft.weights.onStageClosed(draft.spec.name()));
@@ -255,10 +252,7 @@ final class DraftHost {
 
     /** Runs on the draft model's thread. */
     private LoadedStage open(
-            HostedDraft draft,
-            ShardFetcher.FetchedDraft file,
-            Vocabulary targetVocabulary,
-            StageOptions stageOptions)
+            HostedDraft draft, ShardFetcher.FetchedDraft file, StageOptions stageOptions)
             throws StageException {
         Span all = file.span();
         StageLoader.Loaded loaded =
@@ -273,36 +267,7 @@ final class DraftHost {
                                                 file.footprint(),
                                                 stageOptions));
         draft.weights.set(loaded);
-        try {
-            Vocabulary draftVocabulary = loaded.stage().vocabulary();
-            String mismatch =
-                    draftVocabulary == null
-                            ? "it has no vocabulary"
-                            : describeMismatch(targetVocabulary, draftVocabulary);
-            if (!mismatch.isEmpty()) {
-                throw new StageException("incompatible with the target model: " + mismatch);
-            }
-            return loaded.stage();
-        } catch (StageException | RuntimeException e) {
-            // The target's vocabulary throws if its head was unloaded meanwhile.
-            loaded.stage().stage().close();
-            throw e;
-        }
-    }
-
-    /** Describes how two vocabularies differ; empty if they are compatible. */
-    private static String describeMismatch(Vocabulary target, Vocabulary draft) {
-        int common = Math.min(target.size(), draft.size());
-        List<Integer> mismatches = new ArrayList<>();
-        for (int token = 0; token < common; token++) {
-            if (!Arrays.equals(target.piece(token), draft.piece(token))) {
-                mismatches.add(token);
-            }
-        }
-        return mismatches.size() > common / TOKENS_PER_ALLOWED_MISMATCH
-                ? "%d of %d tokens map to different text, starting with token %d"
-                        .formatted(mismatches.size(), common, mismatches.getFirst())
-                : "";
+        return loaded.stage();
     }
 
     private void unload(HostedDraft draft, String reason) {

@@ -148,7 +148,7 @@ public final class ShardFetcher {
                             shard.cancellation);
             ShardSize size =
                     avoidCrashes(shard, stored, measure(shard, manifest, stored, planned, room));
-            ChatTemplate template = chatTemplate(shard, stored);
+            ChatTemplate template = shard.key().span().isHead() ? chatTemplate(stored) : null;
             StoredFile projector = fetchProjector(shard, manifest, stored);
             listener.onFetched(shard, new Fetched(manifest, stored, size, template, projector));
         } catch (StoreException | GgufException e) {
@@ -279,11 +279,7 @@ public final class ShardFetcher {
         }
     }
 
-    private static @Nullable ChatTemplate chatTemplate(HostedShard shard, StoredFile stored)
-            throws StoreException {
-        if (!shard.key().span().isHead()) {
-            return null;
-        }
+    private static ChatTemplate chatTemplate(StoredFile stored) throws StoreException {
         try (GgufFile file = GgufFile.open(stored.path())) {
             return ChatTemplates.of(file.metadata());
         } catch (IOException e) {
@@ -361,7 +357,12 @@ public final class ShardFetcher {
     }
 
     /** A draft model on disk; its file is pinned until closed. */
-    record FetchedDraft(StoredFile stored, ModelFootprint footprint, KvMode kvMode) {
+    record FetchedDraft(
+            StoredFile stored,
+            ModelFootprint footprint,
+            KvMode kvMode,
+            ChatTemplate chatTemplate,
+            int contextLength) {
         Span span() {
             return new Span(0, footprint.blockCount());
         }
@@ -381,7 +382,11 @@ public final class ShardFetcher {
                             .map(sizes -> sizes.applyTo(footprint))
                             .orElse(footprint);
             return new FetchedDraft(
-                    stored, measured, options.flashAttention() ? KvMode.F16 : KvMode.LEGACY);
+                    stored,
+                    measured,
+                    options.flashAttention() ? KvMode.F16 : KvMode.LEGACY,
+                    chatTemplate(stored),
+                    manifest.contextLength());
         } catch (GgufException e) {
             throw new StoreException(String.valueOf(e.getMessage()), e);
         }

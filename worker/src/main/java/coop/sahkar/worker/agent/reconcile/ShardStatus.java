@@ -76,6 +76,7 @@ public record ShardStatus(
                     .setResting(stats.cachedSessions())
                     .setRestingCells(stats.cachedCells())
                     .setRowsReused(stats.rowsReused())
+                    .setTokensPerTrip((float) stats.turns().tokensPerTrip())
                     .setTurns(stats.turns().count())
                     .setTurnCachedTokens(stats.turns().cachedTokens())
                     .setTurnPromptTokens(stats.turns().promptTokens())

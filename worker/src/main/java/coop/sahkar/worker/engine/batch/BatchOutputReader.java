@@ -100,9 +100,10 @@ public final class BatchOutputReader {
                     i > 0 || token.draft() != Draft.NONE,
                     startNanos);
         }
-        if (policy.shouldPredict(sessions.getAsInt())) {
+        int depth = policy.depth(sessions.getAsInt());
+        if (depth > 0) {
             Token last = tokens.getLast();
-            MtpDrafts drafts = stage.predict(sampledRow, last.token(), MtpPolicy.DRAFTS);
+            MtpDrafts drafts = stage.predict(sampledRow, last.token(), depth);
             policy.onPredicted(last.position(), drafts, nanoClock.getAsLong() - startNanos);
             tokens.set(tokens.size() - 1, last.withMtp(drafts));
         }

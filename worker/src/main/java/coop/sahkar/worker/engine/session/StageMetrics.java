@@ -11,6 +11,9 @@ import org.jspecify.annotations.Nullable;
 
 /** A stage's counters and timings. Written by the engine's thread, readable from any thread. */
 public final class StageMetrics {
+    /** Each response scales the weight of earlier ones in the tokens per round trip by this. */
+    private static final double TURN_DECAY = 0.9;
+
     /** The averaging interval of {@link StageStats#decodeMicros}. */
     private static final long INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
@@ -62,7 +65,9 @@ public final class StageMetrics {
     final AtomicInteger cachedCells = new AtomicInteger();
     final AtomicLong cachedBytes = new AtomicLong();
 
-    private volatile StageStats.Turns turns = new StageStats.Turns(0, 0, 0, 0);
+    private volatile StageStats.Turns turns = new StageStats.Turns(0, 0, 0, 0, 0);
+    private double recentTokens;
+    private double recentTrips;
     private final EngineLimits limits;
     private final AtomicLong rows = new AtomicLong();
     private final AtomicLong batches = new AtomicLong();
@@ -308,13 +313,20 @@ public final class StageMetrics {
     }
 
     /** Counts a finished response. Called only by the stage's thread. */
-    public void recordTurn(int cachedTokens, int promptTokens, int responseTokens) {
+    public void recordTurn(
+            int cachedTokens, int promptTokens, int responseTokens, int acceptedDrafts) {
+        // The first token belongs to the prompt's trip.
+        recentTokens = TURN_DECAY * recentTokens + Math.max(0, responseTokens - 1);
+        recentTrips =
+                TURN_DECAY * recentTrips
+                        + Math.max(responseTokens > 1 ? 1 : 0, responseTokens - 1 - acceptedDrafts);
         StageStats.Turns old = turns;
         turns =
                 new StageStats.Turns(
                         old.count() + 1,
                         old.cachedTokens() + cachedTokens,
                         old.promptTokens() + promptTokens,
-                        old.responseTokens() + responseTokens);
+                        old.responseTokens() + responseTokens,
+                        recentTrips == 0 ? 0 : recentTokens / recentTrips);
     }
 }

@@ -76,5 +76,10 @@ public record StageStats(
         Turns turns) {
 
     /** The totals of finished responses; {@code promptTokens} excludes the cached ones. */
-    public record Turns(long count, long cachedTokens, long promptTokens, long responseTokens) {}
+    public record Turns(
+            long count,
+            long cachedTokens,
+            long promptTokens,
+            long responseTokens,
+            double tokensPerTrip) {}
 }

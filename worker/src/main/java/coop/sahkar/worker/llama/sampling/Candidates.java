@@ -9,6 +9,7 @@ import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
+import coop.sahkar.worker.stage.GumbelNoise;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
@@ -283,12 +284,30 @@ public final class Candidates {
         return (int) (byId[index] >>> Integer.SIZE);
     }
 
+    /** Samples a candidate by probability; ties go to the lowest id. */
+    int sample(GumbelNoise noise) {
+        MemorySegment data = data();
+        int best = argmax();
+        double bestScore = maxLogit() + noise.of(best);
+        for (int i = size() - 1; i >= 0; i--) {
+            int id = id(data, i);
+            if (logit(data, i) + noise.bound(id) >= bestScore) {
+                double score = logit(data, i) + noise.of(id);
+                if (score > bestScore || (score == bestScore && id < best)) {
+                    best = id;
+                    bestScore = score;
+                }
+            }
+        }
+        return best;
+    }
+
     /**
-     * Like {@link #sample}, but also from the tokens that the last {@link #fill} prefiltered.
+     * Prepares to sample also from the tokens that the last {@link #fill} prefiltered.
      *
      * @param adjusted as for that call; those that are no longer candidates have been banned
      */
-    int sampleVocabulary(BitSet adjusted, float temperature, double uniform) {
+    void mergeIntoVocabulary(BitSet adjusted) {
         for (int id = nextOrEnd(adjusted, 0);
                 id < vocabularySize;
                 id = nextOrEnd(adjusted, id + 1)) {
@@ -298,6 +317,23 @@ public final class Candidates {
         for (int i = size() - 1; i >= 0; i--) {
             values[id(data, i)] = logit(data, i);
         }
+    }
+
+    /** Samples after {@link #mergeIntoVocabulary}. */
+    int sampleVocabulary(float temperature, GumbelNoise noise) {
+        int best = argmax();
+        double bestScore = values[best] / temperature + noise.of(best);
+        for (int id = 0; id < vocabularySize; id++) {
+            float logit = values[id] / temperature;
+            if (logit + noise.bound(id) > bestScore && logit + noise.of(id) > bestScore) {
+                best = id;
+                bestScore = logit + noise.of(id);
+            }
+        }
+        return best;
+    }
+
+    int sampleVocabulary(float temperature, double uniform) {
         int id = Softmax.sample(values, vocabularySize, maxLogit(), temperature, uniform);
         return id < 0 ? argmax() : id;
     }

@@ -4,6 +4,7 @@ import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.SamplerType.Parameter;
 import coop.sahkar.worker.llama.binding.SamplerBindings;
+import coop.sahkar.worker.stage.GumbelNoise;
 import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenSampler;
@@ -24,8 +25,8 @@ import org.jspecify.annotations.Nullable;
  * where the grammar starts.
  *
  * <p>llama.cpp's final sampling step is not used: it depends on the C++ standard library of the
- * build, and every tail must select the same token. {@link PositionRandom} and {@link
- * Candidates#sample} define the replacement.
+ * build, and every tail must select the same token. {@link GumbelNoise} defines the replacement, or
+ * {@link PositionRandom} and {@link Softmax} where a tail may be of 0.4.0.
  */
 public final class LlamaSampler implements TokenSampler {
     private final Candidates candidates;
@@ -104,8 +105,7 @@ public final class LlamaSampler implements TokenSampler {
             throw new IllegalStateException("the sampler is closed");
         }
         require(position >= 0 && position <= history.length, "history is shorter than position");
-        double uniform = PositionRandom.uniform(sampling.seed(), position);
-        int unconstrained = select(logits, position, history, uniform, null);
+        int unconstrained = select(logits, position, history, sampling.seed(), null);
         OptionalInt forced = OptionalInt.empty();
         int grammarFrom = sampling.grammarFrom();
         if (reasoning != null) {
@@ -169,15 +169,14 @@ public final class LlamaSampler implements TokenSampler {
 
     /** Selects again, among the candidates that the constraint keeps. */
     private int resample(MemorySegment logits, int position, int[] history, Runnable constraint) {
-        double uniform = PositionRandom.uniform(~sampling.seed(), position);
-        return select(logits, position, history, uniform, constraint);
+        return select(logits, position, history, ~sampling.seed(), constraint);
     }
 
     private int select(
             MemorySegment logits,
             int position,
             int[] history,
-            double uniform,
+            long seed,
             @Nullable Runnable constraint) {
         adjusted.clear();
         biasPenalties.keySet().forEach(adjusted::set);
@@ -196,12 +195,20 @@ public final class LlamaSampler implements TokenSampler {
             candidates.ban(endTokens);
         }
         candidates.ban(banned);
+        GumbelNoise noise = new GumbelNoise(seed, position);
+        double uniform = PositionRandom.uniform(seed, position);
         if (unfiltered) {
             float temperature = chain.applyUnscaled(position, history);
-            return candidates.sampleVocabulary(adjusted, temperature, uniform);
+            candidates.mergeIntoVocabulary(adjusted);
+            return sampling.gumbel()
+                    ? candidates.sampleVocabulary(temperature, noise)
+                    : candidates.sampleVocabulary(temperature, uniform);
         }
         chain.apply(position, history);
-        return chain.isGreedy() ? candidates.argmax() : candidates.sample(uniform);
+        if (chain.isGreedy()) {
+            return candidates.argmax();
+        }
+        return sampling.gumbel() ? candidates.sample(noise) : candidates.sample(uniform);
     }
 
     /** Also validates the logits, because samplers cannot handle NaN. */

@@ -9,12 +9,14 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.llama.TestModels;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
 import coop.sahkar.worker.ring.SamplingAdapter;
+import coop.sahkar.worker.stage.GumbelNoise;
 import coop.sahkar.worker.stage.PositionRandom;
 import coop.sahkar.worker.stage.Sampling;
 import coop.sahkar.worker.stage.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.util.Comparator;
 import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
@@ -75,6 +77,10 @@ class LlamaSamplerTest {
             TreeMap<Integer, Float> more = new TreeMap<>(sampling.logitBias());
             more.put(token, value);
             return of(sampling.toBuilder().logitBias(more));
+        }
+
+        Parameters gumbel() {
+            return of(sampling.toBuilder().gumbel(true));
         }
 
         Parameters seed(long value) {
@@ -144,8 +150,39 @@ class LlamaSamplerTest {
     @ParameterizedTest
     @MethodSource("libraries")
     void samplesFollowTheDistribution(LlamaLibrary library) {
+        assertFollowsSoftmax(library, Parameters.PLAIN);
+        assertFollowsSoftmax(library, Parameters.PLAIN.gumbel());
+    }
+
+    /** A top-k that keeps every token takes the way through the sampler chain. */
+    @ParameterizedTest
+    @MethodSource("libraries")
+    void gumbelNoiseSelectsByItsSpecificationWithAndWithoutFilters(LlamaLibrary library) {
+        Parameters plain = Parameters.PLAIN.gumbel();
+        try (TokenSampler direct = sampler(library, plain);
+                TokenSampler filtered = sampler(library, plain.filters(LOGITS.length, 1, 0, 1))) {
+            for (int position = 0; position < 500; position++) {
+                GumbelNoise noise = new GumbelNoise(42, position);
+                int expected =
+                        IntStream.range(0, LOGITS.length)
+                                .boxed()
+                                .max(
+                                        Comparator.comparingDouble(
+                                                token -> LOGITS[token] + noise.of(token)))
+                                .orElseThrow();
+                assertThat(direct.sample(logits(LOGITS), position, NO_HISTORY)).isEqualTo(expected);
+                assertThat(filtered.sample(logits(LOGITS), position, NO_HISTORY))
+                        .isEqualTo(expected);
+            }
+        }
+        assertThat(new GumbelNoise(-7, 123_456).of(50_000))
+                .as("as every release computes it")
+                .isCloseTo(0.21696445830293, within(1e-12));
+    }
+
+    private void assertFollowsSoftmax(LlamaLibrary library, Parameters parameters) {
         for (double temperature : new double[] {1, 0.7, 2}) {
-            int[] counts = counts(library, Parameters.PLAIN.temperature((float) temperature));
+            int[] counts = counts(library, parameters.temperature((float) temperature));
             double[] expected = softmax(temperature);
             double chiSquare = 0;
             for (int i = 0; i < counts.length; i++) {

@@ -22,7 +22,14 @@ public record RecordedText(
         int[] tokens,
         List<List<Candidate>> candidates) {
     Sampling sampling() {
-        return Sampling.builder().temperature((float) temperature).seed(seed).build();
+        return Sampling.builder().temperature((float) temperature).seed(seed).gumbel(true).build();
+    }
+
+    /**
+     * The question of a text that {@link Recorder} has generated, which numbers its seeds from 1.
+     */
+    String question() {
+        return kind.prompts().get((int) (seed - 1) / DistanceRow.TEMPERATURES.size());
     }
 
     int completionLength() {

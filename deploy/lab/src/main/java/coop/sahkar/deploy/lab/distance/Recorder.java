@@ -1,8 +1,11 @@
 package coop.sahkar.deploy.lab.distance;
 
+import com.google.common.collect.Lists;
 import coop.sahkar.deploy.lab.common.BenchException;
 import coop.sahkar.model.gguf.GgufFile;
 import coop.sahkar.worker.draft.Candidate;
+import coop.sahkar.worker.draft.DraftModel;
+import coop.sahkar.worker.draft.DraftRecorder;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
 import coop.sahkar.worker.llama.binding.LlamaLibrary;
@@ -21,9 +24,9 @@ import java.nio.file.Path;
 import java.time.LocalDateTime;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Iterator;
 import java.util.List;
 import java.util.function.Consumer;
-import java.util.function.IntConsumer;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -34,6 +37,9 @@ public final class Recorder {
 
     /** An upper bound on a prompt of {@link TextKind} with its chat template. */
     private static final int MAX_PROMPT_TOKENS = 384;
+
+    /** The texts that share a batch of the draft model. */
+    private static final int DRAFTED_TEXTS = 8;
 
     private final LlamaLibrary library;
     private final Consumer<String> progress;
@@ -55,13 +61,12 @@ public final class Recorder {
     public Recording record(Path target, Path draft, int maxTokens, @Nullable Path cache)
             throws IOException, StageException {
         String header =
-                "Sahkar recording of %s, %d bytes, %d tokens"
+                "Sahkar recording of %s, %d bytes, %d tokens, Gumbel sampling"
                         .formatted(target.getFileName(), Files.size(target), maxTokens);
         List<RecordedText> texts = new ArrayList<>();
-        int width;
         try (LlamaModel model = LlamaModel.load(library, target, 0);
                 GgufFile file = GgufFile.open(target)) {
-            width = model.width();
+
             if (cache != null && Files.exists(cache)) {
                 texts.addAll(read(cache, header));
             } else {
@@ -79,19 +84,10 @@ public final class Recorder {
                                     .toList());
                 }
             }
-        }
-        progress.accept("running the draft model");
-        try (LlamaModel model = LlamaModel.load(library, draft, 0);
-                LlamaStage stage = open(model, 1, maxTokens);
-                Arena arena = Arena.ofConfined()) {
-            BatchInput rows = new BatchInput(arena, BATCH_ROWS, model.width());
-            List<RecordedText> drafted = new ArrayList<>();
-            for (RecordedText text : texts) {
-                if (text.completionLength() > 1) {
-                    drafted.add(withCandidates(text, stage, rows));
-                }
-            }
-            return new Recording(width, drafted);
+            progress.accept("running the draft model");
+            texts.removeIf(text -> text.completionLength() <= 1);
+            return new Recording(
+                    model.width(), withCandidates(texts, model.vocabulary(), draft, maxTokens));
         }
     }
 
@@ -114,16 +110,28 @@ public final class Recorder {
         }
     }
 
-    private static LlamaStage open(LlamaModel model, int sequences, int maxTokens)
+    private static LlamaStage open(LlamaModel model, int texts, int sequencesPerText, int maxTokens)
             throws StageException {
         int threads = Runtime.getRuntime().availableProcessors();
         return model.openUnsplit(
                 new StageOptions(
                         threads,
-                        sequences * (MAX_PROMPT_TOKENS + maxTokens),
-                        sequences,
+                        texts * (MAX_PROMPT_TOKENS + maxTokens),
+                        texts * sequencesPerText,
                         BATCH_ROWS,
                         StageOptions.KvType.F16));
+    }
+
+    private static int[] prompt(String question, Vocabulary vocabulary, ChatTemplate template) {
+        ChatTemplate.Rendering rendering =
+                template.render(
+                        List.of(new ChatTurn("user", question)),
+                        true,
+                        LocalDateTime.of(2026, 1, 1, 0, 0));
+        return vocabulary.tokenize(
+                rendering instanceof ChatTemplate.Rendered chat ? chat.text() : question,
+                false,
+                true);
     }
 
     /** Generates all completions of one kind side by side, one sequence each. */
@@ -132,15 +140,7 @@ public final class Recorder {
             throws StageException {
         List<RecordedText> texts = new ArrayList<>();
         for (String question : kind.prompts()) {
-            String prompt =
-                    template.render(
-                                            List.of(new ChatTurn("user", question)),
-                                            true,
-                                            LocalDateTime.of(2026, 1, 1, 0, 0))
-                                    instanceof ChatTemplate.Rendered chat
-                            ? chat.text()
-                            : question;
-            int[] tokens = model.vocabulary().tokenize(prompt, false, true);
+            int[] tokens = prompt(question, model.vocabulary(), template);
             DistanceRow.TEMPERATURES.forEach(temperature ->
                     texts.add(
                             new RecordedText(
@@ -151,12 +151,12 @@ public final class Recorder {
                                     tokens,
                                     List.of())));
         }
-        try (LlamaStage stage = open(model, texts.size(), maxTokens);
+        try (LlamaStage stage = open(model, texts.size(), 1, maxTokens);
                 Arena arena = Arena.ofConfined()) {
             BatchInput rows = new BatchInput(arena, BATCH_ROWS, model.width());
             for (int i = 0; i < texts.size(); i++) {
                 if (i % DistanceRow.TEMPERATURES.size() == 0) {
-                    computeAllButLast(stage, rows, i, texts.get(i), _ -> {});
+                    computeAllButLast(stage, rows, i, texts.get(i));
                 } else {
                     stage.branch(i - 1, i, 0, texts.get(i).promptLength() - 1);
                 }
@@ -208,51 +208,56 @@ public final class Recorder {
         return continuing;
     }
 
-    private static RecordedText withCandidates(RecordedText text, LlamaStage stage, BatchInput rows)
-            throws StageException {
-        List<List<Candidate>> candidates = new ArrayList<>();
-        stage.truncate(0, 0);
-        computeAllButLast(
-                stage,
-                rows,
-                0,
-                text,
-                row ->
-                        candidates.add(
-                                Candidate.of(
-                                        stage.logits(row),
-                                        stage.shape().vocabularySize(),
-                                        text.sampling(),
-                                        rows.position[row] + 1)));
-        return new RecordedText(
-                text.kind(),
-                text.temperature(),
-                text.seed(),
-                text.promptLength(),
-                text.tokens(),
-                candidates);
+    private List<RecordedText> withCandidates(
+            List<RecordedText> texts, Vocabulary target, Path draft, int maxTokens)
+            throws IOException, StageException {
+        List<RecordedText> drafted = new ArrayList<>();
+        try (LlamaModel model = LlamaModel.load(library, draft, 0);
+                GgufFile file = GgufFile.open(draft);
+                LlamaStage stage =
+                        open(model, DRAFTED_TEXTS, DraftRecorder.SEQUENCES_PER_TEXT, maxTokens);
+                Arena arena = Arena.ofConfined()) {
+            var pairing =
+                    new DraftModel.Pairing(
+                            target, ChatTemplates.of(file.metadata()), stage.shape().kvCells());
+            DraftRecorder recorder = new DraftRecorder(stage, model.vocabulary(), pairing, arena);
+            for (List<RecordedText> group : Lists.partition(texts, DRAFTED_TEXTS)) {
+                Iterator<List<List<Candidate>>> candidates =
+                        recorder.record(group.stream().map(Recorder::forDrafts).toList())
+                                .iterator();
+                for (RecordedText text : group) {
+                    drafted.add(
+                            new RecordedText(
+                                    text.kind(),
+                                    text.temperature(),
+                                    text.seed(),
+                                    text.promptLength(),
+                                    text.tokens(),
+                                    candidates.next()));
+                }
+            }
+        }
+        return drafted;
     }
 
-    /** Computes a text, and passes on the rows whose logits predict a token of the completion. */
+    private static DraftRecorder.Text forDrafts(RecordedText text) {
+        return new DraftRecorder.Text(
+                text.tokens(),
+                text.promptLength(),
+                (vocabulary, template) -> prompt(text.question(), vocabulary, template),
+                text.sampling());
+    }
+
     private static void computeAllButLast(
-            LlamaStage stage,
-            BatchInput rows,
-            int sequence,
-            RecordedText text,
-            IntConsumer onLogits)
+            LlamaStage stage, BatchInput rows, int sequence, RecordedText text)
             throws StageException {
         int end = text.tokens().length - 1;
         for (int first = 0; first < end; first += BATCH_ROWS) {
             rows.clear();
             for (int position = first; position < Math.min(end, first + BATCH_ROWS); position++) {
-                rows.add(
-                        text.tokens()[position],
-                        position,
-                        sequence,
-                        position >= text.promptLength() - 1);
+                rows.add(text.tokens()[position], position, sequence, false);
             }
             stage.compute(rows);
-            IntStream.range(0, rows.count()).filter(row -> rows.wantLogits[row]).forEach(onLogits);
         }
     }
 }
