@@ -39,6 +39,7 @@ import coop.sahkar.coordinator.dashboard.PoolEventLoop;
 import coop.sahkar.coordinator.identity.CaKeyReplicator;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.coordinator.identity.MembershipService;
+import coop.sahkar.coordinator.liveness.DistantHeads;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.Liveness;
@@ -213,7 +214,13 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.caKey = new CaKeyReplicator(identity, log, features, time);
         this.workerControl = createWorkerControl(latencies, unixMillis);
         this.statusView = createStatusView(latencies);
-        this.adoptedModels = new AdoptedModels(servingLog, time);
+        this.adoptedModels =
+                new AdoptedModels(
+                        servingLog,
+                        () ->
+                                new DistantHeads(log.state(), latencies, liveness.clockMillis())
+                                        .missingDraftModels(),
+                        time);
         this.models = createModelsService(unixMillis);
         this.withdrawals =
                 new WithdrawalLoop(

@@ -2,6 +2,8 @@ package coop.sahkar.coordinator.accounts;
 
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
+import coop.sahkar.coordinator.state.DraftChoice;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
@@ -10,6 +12,7 @@ import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
+import coop.sahkar.proto.v1.SetDraftModelReply;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -72,14 +75,23 @@ public final class ModelSettingsService extends AdminServiceBase {
      * Sets a model's draft model for speculative decoding.
      *
      * @param name the target model's id or unambiguous name
-     * @param draft the draft model's id or name; empty to remove it
-     * @return the updated target model
+     * @param draft the draft model's id or name; empty for none
+     * @param automatic whether the pool chooses instead
      */
-    public ModelRecord setDraftModel(Caller caller, String name, String draft) {
+    public SetDraftModelReply setDraftModel(
+            Caller caller, String name, String draft, boolean automatic) {
         ModelRecord model = resolveModel(name);
-        String draftId = draft.isEmpty() ? "" : resolveModel(draft).id();
+        boolean chooses = log.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
+        String unnamed = chooses && !automatic ? DraftChoice.NONE : "";
+        String draftId = draft.isEmpty() ? unnamed : resolveModel(draft).id();
         act(caller, new SetDraftModel(model.id(), draftId));
-        return log.state().models().getOrDefault(model.id(), model.withDraftModel(draftId));
+        return SetDraftModelReply.newBuilder()
+                .setModelId(model.id())
+                .setDraftModelId(
+                        DraftChoice.of(log.state(), model.withDraftModel(draftId))
+                                .map(ModelRecord::id)
+                                .orElse(""))
+                .build();
     }
 
     /**

@@ -83,10 +83,11 @@ public record ShardStatus(
      *
      * @param modelId the active draft model; empty if none
      * @param problem why the configured draft model is not active; empty otherwise
+     * @param tokensPerTrip of its recent responses; 0 if unknown
      */
-    public record Draft(String modelId, String problem) {
+    public record Draft(String modelId, String problem, float tokensPerTrip) {
         /** No draft model is loaded or configured. */
-        public static final Draft NONE = new Draft("", "");
+        public static final Draft NONE = new Draft("", "", 0);
     }
 
     /**

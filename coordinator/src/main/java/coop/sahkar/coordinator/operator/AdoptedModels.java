@@ -5,15 +5,19 @@ import coop.sahkar.coordinator.state.command.ReplicatedLog;
 import coop.sahkar.governance.vote.Motion;
 import coop.sahkar.proto.time.Time;
 import java.time.Duration;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Publishes the models that the members have adopted. Thread-safe.
+ * Publishes the models that the members have adopted, and the draft models that the pool lacks.
+ * Thread-safe.
  *
  * <p>A proposal names a hub model or a file, whose id is known only after it has been read. The
  * coordinator reads it itself, so that no publisher can pass off another model as the adopted one.
@@ -24,6 +28,7 @@ public final class AdoptedModels {
     private static final Duration MAX_RETRY = Duration.ofHours(6);
 
     private final ReplicatedLog log;
+    private final Supplier<List<String>> missingDrafts;
     private final Time time;
 
     /** Both by the proposal's subject. */
@@ -33,8 +38,10 @@ public final class AdoptedModels {
 
     private record Attempt(long atMillis, long retryAfterMillis) {}
 
-    public AdoptedModels(ReplicatedLog log, Time time) {
+    /** The supplier returns the hub references of the draft models to add. */
+    public AdoptedModels(ReplicatedLog log, Supplier<List<String>> missingDrafts, Time time) {
         this.log = log;
+        this.missingDrafts = missingDrafts;
         this.time = time;
     }
 
@@ -44,15 +51,16 @@ public final class AdoptedModels {
     }
 
     synchronized void startDue(PublicationManager publications) {
-        Map<String, String> approved = approved();
-        attempts.keySet().retainAll(approved.keySet());
+        Set<String> wanted = new LinkedHashSet<>(approved().keySet());
+        wanted.addAll(missingDrafts.get());
+        attempts.keySet().retainAll(wanted);
         List<String> active =
                 publications.all().stream()
                         .filter(job -> !job.isFinished())
                         .map(Publication::model)
                         .toList();
         long now = time.monotonicMillis();
-        for (String subject : approved.keySet()) {
+        for (String subject : wanted) {
             Attempt last = attempts.get(subject);
             if (Motion.isModelReference(subject)
                     && !active.contains(subject)
@@ -69,13 +77,18 @@ public final class AdoptedModels {
                                                 2 * last.retryAfterMillis())));
                 if (last != null) {
                     LOG.warn(
-                            "the adopted model {} is not published yet, so it is tried again; the /operate page shows why",
+                            "the model {} is not published yet, so it is tried again; the /operate page shows why",
                             subject);
                 }
                 var _ = publications.start(subject);
                 return;
             }
         }
+    }
+
+    /** True if this loop has started to add the model as a draft model. */
+    public synchronized boolean addsAsDraft(String reference) {
+        return attempts.containsKey(reference) && !approved().containsKey(reference);
     }
 
     /** Notes the id of a model that this coordinator has read. */

@@ -231,7 +231,7 @@ final class GuestPlanner {
             if (model != null) {
                 bytes +=
                         worker.memoryFor(model.footprint(), shard.span(), shard.kvCells())
-                                + (shard.span().isHead() ? model.draftBytes() : 0);
+                                + model.draftBytes(shard.span());
             }
         }
         return bytes;

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
@@ -98,7 +99,7 @@ final class PlanInputBuilder {
 
     static PlanModel toPlanModel(
             ModelRecord model, PoolState state, boolean hasSource, WorkloadMeter meter) {
-        ModelRecord draft = state.models().get(model.draftModelId());
+        ModelRecord draft = DraftChoice.of(state, model).orElse(null);
         int draftPositions = Math.min(DRAFT_POSITIONS, state.policy().kvPositions());
         return new PlanModel(
                 model.id(),

@@ -22,7 +22,7 @@ import java.util.TreeSet;
  *     workers
  * @param demand approximate recent demand in tokens per second; at least 1
  * @param sessionPositions the maximum positions of one session
- * @param draftBytes the memory for a draft model at each head; 0 without one
+ * @param draftBytes the memory for a draft model at each head of a split chain; 0 without one
  * @param onDemand whether requests wait for it to load, so that shards on disk are preferred
  * @param architecture its {@code general.architecture}
  * @param experts the part of its weights that a token reads only in part
@@ -136,6 +136,11 @@ public record PlanModel(
     /** Returns the longest session that these replicas hold. */
     int context(List<Replica> replicas) {
         return Math.min(sessionPositions, Chains.maxKvCells(cuts.blockCount(), replicas));
+    }
+
+    /** Returns the memory that a shard needs for the draft model. */
+    long draftBytes(Span span) {
+        return span.isHead() && !span.equals(layers()) ? draftBytes : 0;
     }
 
     /** Returns a copy that reserves this much memory for a draft model at each head. */

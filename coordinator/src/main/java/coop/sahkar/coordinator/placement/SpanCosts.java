@@ -47,13 +47,12 @@ final class SpanCosts {
         for (KvMode mode : modes) {
             bytes = Math.max(bytes, footprint.memoryBytes(span, kvCells, mode));
         }
-        return bytes + (span.isHead() ? model.draftBytes() : 0);
+        return bytes + model.draftBytes(span);
     }
 
     /** Returns the memory that a shard takes on this worker, including a head's draft model. */
     long memoryBytes(Span span, int kvCells, WorkerAllocation worker) {
-        return worker.spec().memoryFor(footprint, span, kvCells)
-                + (span.isHead() ? model.draftBytes() : 0);
+        return worker.spec().memoryFor(footprint, span, kvCells) + model.draftBytes(span);
     }
 
     /** Returns the model's typical turn; until that is known, a token at half the context. */

@@ -2,15 +2,18 @@ package coop.sahkar.coordinator.routing;
 
 import static coop.sahkar.coordinator.routing.RouteRequirements.RETRY_MILLIS;
 
+import com.google.common.collect.Sets;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.MarkedText;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
@@ -21,6 +24,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -116,7 +120,8 @@ public final class PoolRouteSelector implements RouteSelector {
         ModelRecord model = allowed.model();
         int limit = allowed.state().contextLength(model);
         RouteRequirements needs =
-                new RouteRequirements(allowed, holders, request.needs(), request.kv());
+                new RouteRequirements(
+                        allowed, holders, required(request, allowed, holders), request.kv());
         List<StageOffer> candidates = candidates(needs, request, Phase.SERVING);
         List<StageOffer> offers = needs.capable(candidates);
         int positions =
@@ -299,6 +304,19 @@ public final class PoolRouteSelector implements RouteSelector {
                 "messages",
                 "%s does not read images; use a model with \"vision\" in GET /v1/models, or publish this one with --mmproj."
                         .formatted(model.manifest().name()));
+    }
+
+    /** A new generation uses Gumbel noise if every tail can. A paused one keeps its rule. */
+    private static Set<Capability> required(
+            RouteQuery request, AllowedWorkers allowed, SortedMap<String, WorkerPresence> holders) {
+        boolean gumbel =
+                request.minPositions() == 0
+                        && allowed.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS
+                        && RouteRequirements.tails(allowed.model(), holders)
+                                .allMatch(tail -> tail.traits().has(Capability.GUMBEL_SAMPLING));
+        return gumbel
+                ? Sets.union(request.needs(), Set.of(Capability.GUMBEL_SAMPLING))
+                : request.needs();
     }
 
     private static Problem full(ModelRecord model) {

@@ -132,6 +132,29 @@ record RouteRequirements(
         return MarkedText.join("", lines.stream().distinct().limit(MAX_NAMED_WORKERS).toList());
     }
 
+    /** Returns the workers that serve a model's last layer. */
+    static Stream<WorkerPresence> tails(
+            ModelRecord model, SortedMap<String, WorkerPresence> holders) {
+        return holders.values().stream()
+                .filter(worker ->
+                        worker.shards().stream()
+                                .anyMatch(shard ->
+                                        shard.serving()
+                                                && shard.modelId().equals(model.id())
+                                                && shard.span()
+                                                        .isTail(model.manifest().blockCount())));
+    }
+
+    /**
+     * Only a tail samples. If no tail with Gumbel noise is left, the response continues on another
+     * with the same distribution, rather than fail.
+     */
+    private boolean binds(Capability needed, Span span) {
+        return needed != Capability.GUMBEL_SAMPLING
+                || (span.isTail(model().manifest().blockCount())
+                        && tails(model(), holders).anyMatch(tail -> tail.traits().has(needed)));
+    }
+
     private Optional<MarkedText> problem(String workerId, Span span) {
         return required.stream()
                 .sorted()
@@ -141,7 +164,7 @@ record RouteRequirements(
 
     private Optional<MarkedText> problem(Capability needed, String workerId, Span span) {
         WorkerPresence worker = holders.get(workerId);
-        if (worker != null && !worker.traits().has(needed)) {
+        if (worker != null && !worker.traits().has(needed) && binds(needed, span)) {
             String text = "it is too old for %s; %s";
             return Optional.of(MarkedText.format(text, needed.description(), needed.remedy()));
         }

@@ -102,6 +102,12 @@ public final class FeatureLevel {
     public static final int SAFE_DEFAULTS = 25;
 
     /**
+     * Adds draft models of other vocabularies, those that the pool chooses or adds, and tickets
+     * that name Gumbel sampling.
+     */
+    public static final int AUTOMATIC_DRAFTS = 26;
+
+    /**
      * The level of 0.4.0, the oldest release that serves together with this one. Below it, a
      * coordinator only takes part in Raft and in changes of membership. Only the replicated state
      * and the readers of stored data tell the levels up to this one apart.
@@ -109,7 +115,7 @@ public final class FeatureLevel {
     public static final int BASELINE = DONORS;
 
     /** The highest level that this release supports. */
-    public static final int SUPPORTED = SAFE_DEFAULTS;
+    public static final int SUPPORTED = AUTOMATIC_DRAFTS;
 
     /** The longest prefix cache lifetime that releases before {@link #SHARING} can read. */
     private static final int SHORT_PREFIX_CACHE_MILLIS = 10 * 60 * 1000;

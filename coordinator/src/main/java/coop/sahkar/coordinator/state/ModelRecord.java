@@ -13,7 +13,8 @@ import java.util.stream.Stream;
  * @param minStages the minimum number of spans; 0 for as few as fit
  * @param publishedAtMillis the Unix time of its first publication
  * @param withdrawnAtMillis the Unix time of its withdrawal; 0 if none is scheduled
- * @param draftModelId the published draft model for speculative decoding; empty for none
+ * @param draftModelId the draft model that an operator has set, or {@link DraftChoice#NONE}; empty
+ *     if the pool chooses
  * @param contextTokens the context length that an operator has set; 0 for the policy's
  * @param defaults its request defaults, as {@code name=value} pairs; {@code file=on} adds its
  *     file's
@@ -76,7 +77,12 @@ public record ModelRecord(
                 usage);
     }
 
-    /** Returns a copy with another draft model; empty for none. */
+    /** True if the pool has added it as a draft model, and nobody has published it since. */
+    public boolean isDraftOnly() {
+        return usage.equals(ModelUsage.DRAFT_ONLY);
+    }
+
+    /** Returns a copy with another setting for its draft model. */
     public ModelRecord withDraftModel(String modelId) {
         return new ModelRecord(
                 manifest,

@@ -22,6 +22,9 @@ public record ModelUsage(
 
     public static final ModelUsage NONE = new ModelUsage(0, NO_KEEP_ALIVE, 0, 0);
 
+    /** Of a model that only drafts for others: its keep-alive has ended before it was added. */
+    public static final ModelUsage DRAFT_ONLY = new ModelUsage(1, 0, 0, 0);
+
     /** Returns the usage after a request. */
     public ModelUsage after(long atMillis, long newKeepAliveMillis, boolean waiting) {
         return new ModelUsage(

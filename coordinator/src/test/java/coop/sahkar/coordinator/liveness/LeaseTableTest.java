@@ -251,7 +251,7 @@ class LeaseTableTest {
                 s.timings(),
                 s.repairStats(),
                 s.prefixCache(),
-                new ShardStatus.Draft(draftModel, problem),
+                new ShardStatus.Draft(draftModel, problem, 0),
                 s.projector(),
                 null,
                 ShardStatus.TurnCounts.NONE,

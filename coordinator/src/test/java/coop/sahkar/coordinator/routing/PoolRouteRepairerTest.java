@@ -140,6 +140,21 @@ class PoolRouteRepairerTest {
                 .containsExactly("busy", kv);
     }
 
+    @Test
+    void aSessionKeepsGumbelNoiseWhileAnyTailHasIt() {
+        required = Set.of(Capability.GUMBEL_SAMPLING);
+        addWorker("an-old-one", new Span(3, 6));
+        assertThat(repairedTicket().tail().workerId()).isEqualTo("an-old-one");
+
+        leases.setTraits(
+                "upgraded",
+                addWorker("upgraded", new Span(3, 6), 512, 400),
+                WorkerTraits.of(Capability.GUMBEL_SAMPLING));
+        assertThat(repairedTicket())
+                .extracting(ticket -> ticket.tail().workerId(), Ticket::required)
+                .containsExactly("upgraded", required);
+    }
+
     private Ticket repairedTicket() {
         RouteResult result = repair(Set.of("b"), RepairQuery.HeadPolicy.KEEP);
         return ((RouteResult.Found) result).route().ticket().ticket();

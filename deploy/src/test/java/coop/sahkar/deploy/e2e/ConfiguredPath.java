@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import java.nio.file.Path;
 
 /** Locates an optional test resource that not every machine has. */
-final class ConfiguredPath {
+public final class ConfiguredPath {
     private ConfiguredPath() {}
 
     /** Returns the distribution of the baseline release, or skips the test. */
@@ -23,7 +23,7 @@ final class ConfiguredPath {
      * @param kind describes the file that is needed
      * @param untested what a skip leaves untested
      */
-    static Path orSkip(String property, String kind, String untested) {
+    public static Path orSkip(String property, String kind, String untested) {
         String named = System.getProperty(property, System.getenv(property.replace('.', '_')));
         assumeTrue(
                 named != null,

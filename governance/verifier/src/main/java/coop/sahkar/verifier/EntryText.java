@@ -106,7 +106,7 @@ public final class EntryText {
             case "withdraw" -> "withdrew {subject}, effective {effective_at}";
             case "cancel_withdrawal" -> "cancelled the withdrawal of {subject}";
             case "remove_model" -> "removed model {subject}";
-            case "draft_model" -> setting(entry, "draft model", "none");
+            case "draft_model" -> setting(entry, "draft model", "the default");
             case "context_length" -> setting(entry, "context length", "the policy's");
             case "defaults" -> setting(entry, "request defaults", "none");
             case "pinned" ->

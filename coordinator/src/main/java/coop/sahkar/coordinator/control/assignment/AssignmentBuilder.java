@@ -2,15 +2,18 @@ package coop.sahkar.coordinator.control.assignment;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.liveness.CheckBoard;
+import coop.sahkar.coordinator.liveness.DistantHeads;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.PlannedPrefetches;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.Exclusion;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.Capability;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
@@ -23,6 +26,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.function.BiFunction;
+import java.util.function.BiPredicate;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -39,6 +43,7 @@ public final class AssignmentBuilder {
     private final BiFunction<String, ModelRecord, List<String>> publishedSources;
     private PlannedPrefetches.Snapshot prefetches = PlannedPrefetches.Snapshot.NONE;
     private CheckBoard checks = new CheckBoard();
+    private BiPredicate<String, AssignedShard> isDistant = (_, _) -> true;
     private @Nullable ModelHolders holders;
 
     /** Creates a builder for one snapshot of the state and the workers. */
@@ -63,6 +68,12 @@ public final class AssignmentBuilder {
     /** Includes the shards that workers should download ahead of a change. */
     public AssignmentBuilder prefetching(PlannedPrefetches.Snapshot planned) {
         prefetches = planned;
+        return this;
+    }
+
+    /** Leaves out the draft models that the pool has chosen for heads which would not gain. */
+    public AssignmentBuilder measuring(DistantHeads heads) {
+        isDistant = heads::isDistant;
         return this;
     }
 
@@ -248,8 +259,11 @@ public final class AssignmentBuilder {
         if (self == null || !serves(self, model.id(), shard.span())) {
             assigned.addAllSources(peerSources(workerId, model.id(), shard.span()));
         }
-        ModelRecord draft = state.models().get(model.draftModelId());
-        if (draft != null && shard.span().isHead()) {
+        ModelRecord draft =
+                shard.span().isHead() ? DraftChoice.of(state, model).orElse(null) : null;
+        if (draft != null
+                && (!DraftChoice.isAutomatic(state, model)
+                        || gains(workerId, shard, model, draft))) {
             AssignedDraft.Builder assignedDraft =
                     AssignedDraft.newBuilder()
                             .setModelId(draft.id())
@@ -261,6 +275,21 @@ public final class AssignmentBuilder {
             assigned.setDraft(assignedDraft);
         }
         return assigned.build();
+    }
+
+    /**
+     * A running draft model stays, since a coordinator that has just started knows no latencies.
+     */
+    private boolean gains(
+            String workerId, AssignedShard head, ModelRecord model, ModelRecord draft) {
+        WorkerPresence self = presence.get(workerId);
+        boolean sibling =
+                DraftChoice.Traits.of(draft.manifest())
+                        .isSiblingOf(DraftChoice.Traits.of(model.manifest()));
+        return self != null
+                && !head.span().isTail(model.manifest().blockCount())
+                && (sibling || self.traits().has(Capability.DRAFT_TRANSLATION))
+                && (runsDraftModel(self, head, draft.id()) || isDistant.test(workerId, head));
     }
 
     private List<String> peerSources(String workerId, String modelId, Span span) {

@@ -159,7 +159,12 @@ public final class WorkerAdapter {
                         saturate(shard.getResting()),
                         saturate(shard.getRestingCells()),
                         shard.getRowsReused()),
-                new ShardStatus.Draft(shard.getDraftModel(), truncate(shard.getDraftProblem())),
+                new ShardStatus.Draft(
+                        shard.getDraftModel(),
+                        truncate(shard.getDraftProblem()),
+                        shard.getTokensPerTrip() >= 1
+                                ? Math.min(shard.getTokensPerTrip(), Limits.MAX_POSITIONS)
+                                : 0),
                 new ShardStatus.Projector(
                         shard.getEncodesImages(), truncate(shard.getProjectorProblem())),
                 stageTime(shard.getBatchTimes()),
@@ -239,6 +244,7 @@ public final class WorkerAdapter {
                 .setRowsReused(shard.prefixCache().rowsReused())
                 .setDraftModel(shard.draft().modelId())
                 .setDraftProblem(shard.draft().problem())
+                .setTokensPerTrip(shard.draft().tokensPerTrip())
                 .setEncodesImages(shard.projector().loaded())
                 .setProjectorProblem(shard.projector().problem())
                 .build();

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.placement.Forecast;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
 import coop.sahkar.coordinator.placement.PlanWorker;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.Experts;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Footprints;
@@ -26,6 +27,7 @@ import coop.sahkar.model.capacity.PoolCapacity;
 import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.model.manifest.ModelSizes;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.memory.ModelFootprint;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListFitsReply;
 import coop.sahkar.proto.v1.ModelFit;
@@ -306,6 +308,7 @@ public final class ModelFits implements AutoCloseable {
                 model.describe(wanted)
                         .setUntested(Architecture.of(model.architecture()).isUntested())
                         .setUnknownArchitecture(unknown.isPresent());
+        addDraftModel(fit, model);
         if (forecast.turn() != null) {
             fit.setTurnPromptTokens(forecast.turn().promptTokens())
                     .setTurnResponseTokens(forecast.turn().responseTokens())
@@ -328,6 +331,31 @@ public final class ModelFits implements AutoCloseable {
                         capacity.hoursPerWeek(
                                 planned > 0 ? Math.min(required, capacity.lentBytes()) : required))
                 .build();
+    }
+
+    private void addDraftModel(ModelFit.Builder fit, Candidate model) {
+        PoolState state = pool.state();
+        ModelFootprint footprint = model.sizes().footprint();
+        ModelRecord known = state.nameHolder(model.name()).orElse(null);
+        if (known != null && !DraftChoice.isAutomatic(state, known)) {
+            DraftChoice.of(state, known)
+                    .ifPresent(draft -> fit.setDraftModel(draft.manifest().name()));
+        } else if (!footprint.profile().encoder()) {
+            var target =
+                    new DraftChoice.Traits(
+                            model.architecture(),
+                            footprint.buffers().vocabulary(),
+                            model.fileBytes(),
+                            new Experts(model.expertShare(), model.usedExpertShare())
+                                    .activeShare());
+            DraftChoice.published(state, target)
+                    .ifPresent(draft -> fit.setDraftModel(draft.manifest().name()));
+            DraftChoice.toAdd(state, target)
+                    .ifPresent(draft ->
+                            fit.setDraftModel(draft.name())
+                                    .setAddedDraftBytes(draft.traits().fileBytes())
+                                    .setAddedDraftLicence(draft.licence()));
+        }
     }
 
     /** A model takes over the setting of the one whose name it gets. */

@@ -7,6 +7,8 @@ import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.DraftChoice;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -110,6 +112,13 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         ModelManifest manifest = validManifest(request);
         boolean alreadyPublished = log.state().models().containsKey(manifest.id());
         propose(command(request, manifest, publisher));
+        if (request.getWithoutDraft() && hasAutomaticDrafts()) {
+            propose(
+                    actor(publisher, manifest.id())
+                            .attribute(
+                                    new Command.SetDraftModel(manifest.id(), DraftChoice.NONE),
+                                    log.state()));
+        }
         return PublishReply.newBuilder()
                 .setModelId(manifest.id())
                 .setAlreadyPublished(alreadyPublished)
@@ -210,10 +219,16 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
                         log.state());
     }
 
+    private boolean hasAutomaticDrafts() {
+        return log.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
+    }
+
     /** A model that members have adopted replaces another exactly if their proposal says so. */
     private Naming naming(PublishRequest request, String modelId) {
+        if (request.getDraftOnly() && hasAutomaticDrafts()) {
+            return Naming.DRAFT_ONLY;
+        }
         PoolState state = log.state();
-
         Optional<String> proposal =
                 adoptedBy
                         .apply(modelId)

@@ -3,7 +3,9 @@ package coop.sahkar.coordinator.control.status;
 import coop.sahkar.coordinator.control.assignment.WorkerAdapter;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.placement.Replica;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.LayoutStage;
@@ -22,6 +24,10 @@ import java.util.stream.Stream;
 final class LayoutBuilder {
     private static final int MAX_SPARES = 8;
 
+    /** A token that spends less on links gets no advice about drafts; a busy LAN can come close. */
+    private static final int DISTANT_MICROS = 20_000;
+
+    private final PoolState state;
     private final ModelRecord model;
     private final List<Stage> planned;
     private final Map<Stage, ShardReport> serving =
@@ -30,7 +36,12 @@ final class LayoutBuilder {
     private record Stage(String workerId, Span span) {}
 
     /** Takes the workers that hold the model, and the chain that placement wants. */
-    LayoutBuilder(ModelRecord model, Collection<WorkerPresence> holders, List<Replica> primary) {
+    LayoutBuilder(
+            PoolState state,
+            ModelRecord model,
+            Collection<WorkerPresence> holders,
+            List<Replica> primary) {
+        this.state = state;
         this.model = model;
         this.planned = primary.stream().map(one -> new Stage(one.workerId(), one.span())).toList();
         for (WorkerPresence worker : holders) {
@@ -65,7 +76,9 @@ final class LayoutBuilder {
                                             !shortestChain(stage -> stage.workerId.equals(id))
                                                     .isEmpty());
             layout.setReason(!fits ? "memory" : model.minStages() > 1 ? "requested" : "speed")
-                    .setLinkMicros(report(chain.getFirst()).getLoneOutsideMicros());
+                    .setLinkMicros(report(chain.getFirst()).getLoneOutsideMicros())
+                    .setTokensPerTrip(report(chain.getFirst()).getTokensPerTrip())
+                    .setDraftLimit(draftLimit(report(chain.getFirst())));
         }
         chain.forEach(stage -> layout.addStages(toWire(stage)));
         serving.keySet().stream()
@@ -105,6 +118,21 @@ final class LayoutBuilder {
                                         .orElse(stage))
                         .toList();
         return workers(used).size() == workers(chain).size() ? used : chain;
+    }
+
+    private String draftLimit(ShardReport head) {
+        ModelRecord draft = DraftChoice.of(state, model).orElse(null);
+        if (head.getLoneOutsideMicros() < DISTANT_MICROS && head.getDraftModel().isEmpty()) {
+            return "";
+        } else if (draft == null) {
+            return model.draftModelId().equals(DraftChoice.NONE) ? "off" : "missing";
+        } else if (head.getDraftModel().isEmpty()) {
+            return "not_running";
+        }
+        return DraftChoice.Traits.of(draft.manifest())
+                        .isSiblingOf(DraftChoice.Traits.of(model.manifest()))
+                ? ""
+                : "other_family";
     }
 
     private static List<String> workers(List<Stage> chain) {

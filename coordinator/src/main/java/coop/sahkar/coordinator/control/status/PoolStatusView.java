@@ -31,6 +31,7 @@ import coop.sahkar.coordinator.routing.PlanOutcome;
 import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.routing.RepairLog;
 import coop.sahkar.coordinator.routing.ReplacementFailure;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
@@ -75,6 +76,7 @@ import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -256,7 +258,8 @@ public final class PoolStatusView {
             ModelCoverage.Builder coverage =
                     coverage(state, model, availability(state, presence, model));
             CheckAdapter.addCoverage(coverage, liveness.checks(), holders.of(model.id()));
-            new LayoutBuilder(model, holders.of(model.id()), target.get().primary(model.id()))
+            new LayoutBuilder(
+                            state, model, holders.of(model.id()), target.get().primary(model.id()))
                     .build(
                             coverage.getNeededBytes() <= maxLentBytes,
                             Optional.ofNullable(host).filter(id -> state.workers().containsKey(id)))
@@ -264,6 +267,7 @@ public final class PoolStatusView {
                     .ifPresent(coverage::setLayout);
             status.addModels(
                     coverage.setDefaults(defaults(state, model))
+                            .setDraftOnly(model.isDraftOnly())
                             .setOnDisks(holders.isOnDisks(model.id()))
                             .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
@@ -274,8 +278,7 @@ public final class PoolStatusView {
      * Returns the name of the chat model that was used or added last, preferably one that has run.
      */
     private String latestModel(PoolState state) {
-        List<String> drafts =
-                state.models().values().stream().map(ModelRecord::draftModelId).toList();
+        Set<String> drafts = draftModels(state);
         return state.models().values().stream()
                 .filter(model ->
                         model.phase().hasName()
@@ -286,6 +289,27 @@ public final class PoolStatusView {
                         Comparator.comparing((ModelRecord model) -> !model.phase().isIncomplete())
                                 .thenComparingLong(model -> model.usage().usedAtMillis()))
                 .map(model -> model.manifest().name())
+                .orElse("");
+    }
+
+    /** Returns the ids of the models that draft for others. */
+    private Set<String> draftModels(PoolState state) {
+        return state.models().values().stream()
+                .map(model -> model.isDraftOnly() ? model.id() : draftModel(state, model))
+                .collect(Collectors.toSet());
+    }
+
+    /** Returns the id of the draft model that an operator has set, or that a head runs. */
+    private String draftModel(PoolState state, ModelRecord model) {
+        return DraftChoice.of(state, model)
+                .map(ModelRecord::id)
+                .filter(id ->
+                        !DraftChoice.isAutomatic(state, model)
+                                || liveness.holders(model.id()).values().stream()
+                                        .flatMap(worker -> worker.shards().stream())
+                                        .anyMatch(shard ->
+                                                shard.modelId().equals(model.id())
+                                                        && shard.draft().modelId().equals(id)))
                 .orElse("");
     }
 
@@ -352,10 +376,14 @@ public final class PoolStatusView {
         return modelLists.get(log.leaderId(), this::scanModels);
     }
 
+    /** Clients take the first model by default, so draft models come last. */
     private List<ModelStatus> scanModels() {
         PoolState state = log.state();
         SortedMap<String, WorkerPresence> presence = liveness.snapshot();
+        Set<String> drafts = draftModels(state);
         return state.models().values().stream()
+                .filter(m -> !m.isDraftOnly())
+                .sorted(Comparator.comparing(m -> drafts.contains(m.id())))
                 .map(m -> modelStatus(state, m, availability(state, presence, m)))
                 .toList();
     }
@@ -580,7 +608,7 @@ public final class PoolStatusView {
                 .setPublishedAtMillis(model.publishedAtMillis())
                 .addAllSources(model.sources())
                 .setGoneAtMillis(model.withdrawnAtMillis())
-                .setDraftModel(model.draftModelId())
+                .setDraftModel(draftModel(state, model))
                 .setState(state(model, availability))
                 .setLoadPercent(availability.loadPercent())
                 .setNeedsAnyone(

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.control.PeerOrigin;
 import coop.sahkar.coordinator.control.assignment.AssignmentBuilder;
 import coop.sahkar.coordinator.control.assignment.LatencyAdapter;
 import coop.sahkar.coordinator.control.tunnel.ModelSources;
+import coop.sahkar.coordinator.liveness.DistantHeads;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.PacedScan;
@@ -561,7 +562,8 @@ public final class WorkerControlService extends WorkerControlGrpc.WorkerControlI
                                                 model,
                                                 origins.getOrDefault(id, PeerOrigin.LOCAL)))
                         .prefetching(liveness.prefetches().get())
-                        .checking(liveness.checks());
+                        .checking(liveness.checks())
+                        .measuring(new DistantHeads(state, latencies, liveness.clockMillis()));
         for (WorkerConnection connection : connections) {
             String id = connection.workerId();
             if (refuseIfExcluded(state, connection) || connection.enforceRevocations(revoked)) {

@@ -67,7 +67,10 @@ public sealed interface Command {
             UNIQUE,
 
             /** The name moves once workers serve the model. */
-            REPLACE
+            REPLACE,
+
+            /** Like {@link #UNIQUE}, for a model that only drafts for others, and is not served. */
+            DRAFT_ONLY
         }
 
         /** Creates a command that every feature level accepts. */

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.DraftChoice;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.ModelTask;
@@ -12,9 +14,9 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * State transitions for draft models. A draft model must be smaller than its target and share its
- * vocabulary. Only the vocabulary size is checked here; workers compare the tokens. A draft model
- * may have its own draft model, which is used only when it serves requests directly. Pure.
+ * State transitions for draft models. A draft model must be smaller than its target and, below
+ * {@link FeatureLevel#AUTOMATIC_DRAFTS}, share its vocabulary. A draft model may have its own draft
+ * model, which is used only when it serves requests directly. Pure.
  */
 final class DraftModelRules {
     /** Models of one family pad their vocabularies slightly differently. */
@@ -27,12 +29,13 @@ final class DraftModelRules {
         if (model == null) {
             return unknown(state, command.modelId());
         }
-        if (!command.draftModelId().isEmpty()) {
+        if (!command.draftModelId().isEmpty()
+                && !(isAutomatic(state) && command.draftModelId().equals(DraftChoice.NONE))) {
             ModelRecord draft = state.models().get(command.draftModelId());
             if (draft == null) {
                 return unknown(state, command.draftModelId());
             }
-            Optional<String> error = validate(model.manifest(), draft.manifest());
+            Optional<String> error = validate(state, model.manifest(), draft.manifest());
             if (error.isPresent()) {
                 return RuleResult.refuse(state, Reason.INVALID, error.get());
             }
@@ -42,13 +45,24 @@ final class DraftModelRules {
         return RuleResult.accept(StateChange.withModels(state, models));
     }
 
-    /** Returns the models with all draft references to a withdrawn model removed. */
+    /**
+     * Returns the models without their references to a withdrawn one. Those that it was added for
+     * get none, or the pool would add it again.
+     */
     static SortedMap<String, ModelRecord> clearDraftModel(
-            String withdrawnId, SortedMap<String, ModelRecord> models) {
+            PoolState before, String withdrawnId, SortedMap<String, ModelRecord> models) {
         SortedMap<String, ModelRecord> updated = new TreeMap<>(models);
         updated.replaceAll((_, model) ->
-                model.draftModelId().equals(withdrawnId) ? model.withDraftModel("") : model);
+                DraftChoice.of(before, model)
+                        .filter(draft -> draft.id().equals(withdrawnId))
+                        .map(draft ->
+                                model.withDraftModel(draft.isDraftOnly() ? DraftChoice.NONE : ""))
+                        .orElse(model));
         return updated;
+    }
+
+    private static boolean isAutomatic(PoolState state) {
+        return state.cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
     }
 
     private static RuleResult unknown(PoolState state, String modelId) {
@@ -56,7 +70,7 @@ final class DraftModelRules {
                 state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
     }
 
-    static Optional<String> validate(ModelManifest model, ModelManifest draft) {
+    static Optional<String> validate(PoolState state, ModelManifest model, ModelManifest draft) {
         for (ModelManifest manifest : List.of(model, draft)) {
             if (ModelTask.of(manifest) != ModelTask.GENERATION) {
                 return Optional.of(
@@ -66,8 +80,7 @@ final class DraftModelRules {
         }
         if (model.id().equals(draft.id())) {
             return Optional.of(
-                    "%s cannot be its own draft model; name a smaller one with the same tokens"
-                            .formatted(model.name()));
+                    "%s cannot be its own draft model; name a smaller one".formatted(model.name()));
         }
         if (draft.fileBytes() >= model.fileBytes()) {
             return Optional.of(
@@ -80,7 +93,7 @@ final class DraftModelRules {
         }
         long larger = Math.max(model.vocabulary(), draft.vocabulary());
         long smaller = Math.min(model.vocabulary(), draft.vocabulary());
-        if ((larger - smaller) * 100 > larger * MAX_PADDING_PERCENT) {
+        if (!isAutomatic(state) && (larger - smaller) * 100 > larger * MAX_PADDING_PERCENT) {
             return Optional.of(
                     "%s has %s tokens and %s has %s: a draft model must have the same ones, so take a small model of the same family"
                             .formatted(

@@ -49,6 +49,7 @@ public final class Inheritance {
             Optional<String> problem =
                     isTarget || isDraft
                             ? DraftModelRules.validate(
+                                    state,
                                     isTarget ? next : target.manifest(),
                                     isDraft ? next : draft.manifest())
                             : Optional.empty();

@@ -31,12 +31,23 @@ final class PublicationRules {
                 command.naming() == Naming.REPLACE
                         && rivals.stream().anyMatch(rival -> rival.phase().hasName());
         boolean keepsPhase = known && model.phase() != PublicationPhase.REPLACED;
-        if (command.naming() == Naming.UNIQUE && !keepsPhase && !rivals.isEmpty()) {
+        if (command.naming() != Naming.REPLACE && !keepsPhase && !rivals.isEmpty()) {
             return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "the name %s is taken by other weights or another chat template; add --replace to move it to these, or choose another with --name"
                             .formatted(model.manifest().name()));
+        }
+        if (command.naming() == Naming.DRAFT_ONLY) {
+            models.put(
+                    model.id(),
+                    keepsPhase
+                            ? model
+                            : model.withPinned(false)
+                                    .withWithdrawalAt(0)
+                                    .withPhase(PublicationPhase.CURRENT)
+                                    .withUsage(ModelUsage.DRAFT_ONLY));
+            return RuleResult.accept(StateChange.withModels(state, models));
         }
         long now = command.atMillis();
         if (command.naming() == Naming.REPLACE) {

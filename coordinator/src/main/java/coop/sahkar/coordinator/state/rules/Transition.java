@@ -324,7 +324,8 @@ public final class Transition {
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
         models.remove(modelId);
         return RuleResult.accept(
-                StateChange.withModels(state, DraftModelRules.clearDraftModel(modelId, models)));
+                StateChange.withModels(
+                        state, DraftModelRules.clearDraftModel(state, modelId, models)));
     }
 
     private static RuleResult adoptPlacement(PoolState state, Placement placement) {

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.liveness.WorkerPresenceFixture;
 import coop.sahkar.coordinator.placement.Replica;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.model.capacity.ModelLayouts;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Wire;
@@ -19,6 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -45,10 +47,27 @@ class LayoutBuilderTest {
                 replicas(serving).stream().map(LayoutBuilderTest::worker).toList();
 
         assertThat(
-                        new LayoutBuilder(MODEL, workers, replicas(planned))
+                        new LayoutBuilder(PoolState.EMPTY, MODEL, workers, replicas(planned))
                                 .build(false, Optional.ofNullable(host))
                                 .map(layout -> ModelLayouts.describe(layout, id -> id)))
                 .isEqualTo(Optional.ofNullable(expected));
+    }
+
+    @Test
+    void aDistantChainShowsItsTokensPerRoundTripAndWhatWouldRaiseThem() {
+        List<Replica> chain = replicas("d03 b36");
+        var builder =
+                new LayoutBuilder(
+                        PoolState.EMPTY,
+                        MODEL,
+                        chain.stream().map(LayoutBuilderTest::worker).toList(),
+                        chain);
+
+        assertThat(
+                        ModelLayouts.describe(
+                                builder.build(false, Optional.empty()).orElseThrow(), id -> id))
+                .endsWith(
+                        "got 1.2 tokens per round trip. A small chat model in the pool would draft for it, and make it faster.");
     }
 
     private static List<Replica> replicas(String shards) {
@@ -69,6 +88,8 @@ class LayoutBuilderTest {
                 .setModelId(MODEL.id())
                 .setSpan(Wire.toWire(replica.span()))
                 .setLoneDecodeMicros(replica.workerId().equals("m") ? 20_000 : 0)
+                .setLoneOutsideMicros(replica.workerId().equals("d") ? 90_000 : 0)
+                .setTokensPerTrip(replica.workerId().equals("d") ? 1.2f : 0)
                 .setState(ShardState.SHARD_STATE_SERVING);
         return WorkerPresenceFixture.of(
                 replica.workerId(),

@@ -15,6 +15,7 @@ import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.TokenChance;
+import coop.sahkar.deploy.e2e.ConfiguredPath;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
@@ -32,6 +33,7 @@ class DraftModelIT {
     private static final int DELAY_MILLIS = 25;
     private static final int STAGES = 3;
     private static final int TOKENS = 80;
+    private static final String STORY = "Tell me a story about a fox.";
 
     /** Other batches and 8-bit rows round differently, which can reorder tokens this close. */
     private static final float NEAR_TIE = 0.5f;
@@ -60,8 +62,8 @@ class DraftModelIT {
         }
     }
 
-    /** Runs a greedy generation, and kills its middle stage after that many tokens. */
-    private static Reply ask(DemoPool pool, int killAfter) {
+    /** Runs a greedy generation, and kills its second stage after that many tokens. */
+    private static Reply ask(DemoPool pool, String question, int killAfter) {
         GenerateRequest request =
                 GenerateRequest.newBuilder()
                         .setModel(pool.modelId())
@@ -70,8 +72,7 @@ class DraftModelIT {
                                         .addMessages(
                                                 ChatMessage.newBuilder()
                                                         .setRole("user")
-                                                        .setContent(
-                                                                "Tell me a story about a fox.")))
+                                                        .setContent(question)))
                         .setMaxTokens(TOKENS)
                         .setSampling(SamplingMessage.newBuilder().setChances(5))
                         .build();
@@ -115,7 +116,7 @@ class DraftModelIT {
     }
 
     private static Reply ask(DemoPool pool) {
-        return ask(pool, 0);
+        return ask(pool, STORY, 0);
     }
 
     private static long headsWithDraftModel(DemoPool pool) {
@@ -153,12 +154,46 @@ class DraftModelIT {
                             return drafted.end.getDraftsRight() > TOKENS / 2;
                         });
 
-                Reply repaired = ask(pool, 10);
+                Reply repaired = ask(pool, STORY, 10);
 
                 repaired.assertSameAs(before);
                 System.out.printf(
                         "killed with a full ring: %d repairs, longest stall %d ms, round trip %d ms%n",
                         repaired.repairs, repaired.longestGapMillis, STAGES * DELAY_MILLIS);
+            }
+        }
+    }
+
+    /** The target's vocabulary is byte-level BPE, and the draft model's is SentencePiece. */
+    @Test
+    void aModelOfAnotherFamilyDraftsWithoutChangingTheText() throws Exception {
+        Path model =
+                ConfiguredPath.orSkip(
+                        "sahkar.test.model", "SmolLM2's GGUF file", "drafts across vocabularies");
+        String mixed = "Repeat three times: नमस्ते दुनिया 🙂👩‍🌾";
+        try (DemoPool pool = DemoPool.start(Policy.DEFAULT, null, TestDefaults.TIME)) {
+            pool.serve(
+                    Distribution.launcher(),
+                    model,
+                    new DemoPool.WorkerConfig(4, 1, 0, true, null),
+                    2,
+                    _ -> {});
+            pool.awaitReplicas();
+            Reply story = ask(pool);
+            Reply before = ask(pool, mixed, 0);
+            pool.setDelay(4 * DELAY_MILLIS);
+
+            try (DemoDraftModel _ = DemoDraftModel.publish(pool, Distribution.bundledModel())) {
+                await().until(() -> headsWithDraftModel(pool) == 2);
+                await("a response with accepted drafts")
+                        .until(() -> {
+                            Reply drafted = ask(pool);
+                            drafted.assertSameAs(story);
+                            return drafted.end.getDraftsRight() > TOKENS / 6;
+                        });
+
+                ask(pool, mixed, 5).assertSameAs(before);
+                assertThat(headsWithDraftModel(pool)).isPositive();
             }
         }
     }

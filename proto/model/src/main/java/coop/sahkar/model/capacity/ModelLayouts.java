@@ -49,7 +49,29 @@ public final class ModelLayouts {
                 + "; "
                 + needs
                 + "."
-                + speed(layout);
+                + speed(layout)
+                + drafts(layout);
+    }
+
+    private static String drafts(ModelLayout layout) {
+        String trips =
+                layout.getTokensPerTrip() == 0
+                        ? ""
+                        : String.format(
+                                Locale.ROOT,
+                                " With drafts, recent responses got %.1f tokens per round trip.",
+                                layout.getTokensPerTrip());
+        return trips
+                + switch (layout.getDraftLimit()) {
+                    case "off" ->
+                            " A draft model would make it faster: 'sahkar models draft MODEL --auto'.";
+                    case "missing" ->
+                            " A small chat model in the pool would draft for it, and make it faster.";
+                    case "not_running" ->
+                            " Its draft model is not running yet; more memory on its first machine may help.";
+                    case "other_family" -> " A small model of its own family would draft better.";
+                    default -> "";
+                };
     }
 
     private static String speed(ModelLayout layout) {
@@ -90,6 +112,8 @@ public final class ModelLayouts {
         fields.put("next", stages(layout.getNextList(), names));
         fields.put("essential", layout.getEssentialWorkersList().stream().map(names).toList());
         fields.put("link_micros", layout.getLinkMicros());
+        fields.put("tokens_per_trip", Math.round(100 * layout.getTokensPerTrip()) / 100.0);
+        fields.put("draft_limit", layout.getDraftLimit());
         return fields;
     }
 

@@ -221,17 +221,12 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
     public void setDraftModel(SetDraftModelRequest r, StreamObserver<SetDraftModelReply> out) {
         respond(
                 out,
-                caller -> {
-                    ModelRecord model =
-                            accessControl
-                                    .accounts()
-                                    .models()
-                                    .setDraftModel(caller, r.getModel(), r.getDraftModel());
-                    return SetDraftModelReply.newBuilder()
-                            .setModelId(model.id())
-                            .setDraftModelId(model.draftModelId())
-                            .build();
-                });
+                caller ->
+                        accessControl
+                                .accounts()
+                                .models()
+                                .setDraftModel(
+                                        caller, r.getModel(), r.getDraftModel(), r.getAutomatic()));
     }
 
     @Override

@@ -71,7 +71,9 @@ public final class MachineRoutes implements AutoCloseable {
                 .map(model ->
                         (model.getHolders() > 0
                                         || model.getState() == ModelState.MODEL_STATE_ON_DEMAND)
-                                && !ModelStates.isBeingCopied(coverage(pool, modelId)));
+                                && !ModelStates.isBeingCopied(coverage(pool, modelId)))
+                // A model that only drafts is not listed, and its heads fetch it from the hub.
+                .or(() -> Optional.of(true).filter(_ -> coverage(pool, modelId).getDraftOnly()));
     }
 
     private static ModelCoverage coverage(GatewayPool pool, String modelId) {

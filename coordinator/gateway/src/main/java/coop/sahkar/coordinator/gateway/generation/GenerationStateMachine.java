@@ -584,7 +584,8 @@ public final class GenerationStateMachine {
         Ticket last = plan.ticket();
         return last == null
                 ? query
-                : query.withPositions(last.maxPositions())
+                : query.withNeeds(last.required())
+                        .withPositions(last.maxPositions())
                         .withMinPositions(Math.min(sessionTokens() + 1, last.maxPositions()));
     }
 

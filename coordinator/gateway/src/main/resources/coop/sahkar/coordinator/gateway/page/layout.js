@@ -13,6 +13,8 @@ import { h } from "./lib.js";
  * @property {Stage[]} next the chain that will replace it
  * @property {string[]} essential the machines without which the model stops
  * @property {number} link_micros per token
+ * @property {number} tokens_per_trip 0 if unknown
+ * @property {"" | "off" | "missing" | "not_running" | "other_family"} draft_limit
  */
 
 const COLOURS = 4;
@@ -57,6 +59,14 @@ function describeSpeed({ stages, link_micros: links }) {
     : t("layoutUnmeasured");
 }
 
+/** @param {Layout} layout */
+function describeDrafts({ tokens_per_trip: tokens, draft_limit: limit }) {
+  return [
+    tokens > 0 && t("layoutTrips", { tokens: formatNumber(tokens, { maximumFractionDigits: 1 }) }),
+    limit && t(`draft_${limit}`),
+  ].filter(Boolean);
+}
+
 /** @param {{ layout: Layout }} props */
 export function ModelLayout({ layout }) {
   const { stages, next, spares } = layout;
@@ -79,7 +89,7 @@ export function ModelLayout({ layout }) {
   return [
     h("ol", { class: "segments" }, stages.map(segment)),
     h("p", {}, describeLayout(layout)),
-    h("p", { class: "muted" }, describeSpeed(layout)),
+    h("p", { class: "muted" }, [describeSpeed(layout), ...describeDrafts(layout)].join(" ")),
     next.length > 0 && [
       h("h4", {}, t("layoutNext")),
       h("ol", { class: "segments outlined" }, next.map(segment)),

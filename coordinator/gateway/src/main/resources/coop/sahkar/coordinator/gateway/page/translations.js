@@ -464,6 +464,26 @@ export const TEXTS = {
     "{speed} tokens/s: {compute} computing, {links} on links.",
     "{speed} टोकन/सेकंड: गणना में {compute}, कनेक्शनों पर {links}।",
   ],
+  layoutTrips: [
+    "With drafts, recent responses got {tokens} tokens per round trip.",
+    "ड्राफ़्ट के साथ हाल के उत्तरों को हर फेरे में {tokens} टोकन मिले।",
+  ],
+  draft_off: [
+    "A draft model would make it faster; an operator has turned that off.",
+    "ड्राफ़्ट मॉडल से यह तेज़ होगा; एक संचालक ने उसे बंद किया है।",
+  ],
+  draft_missing: [
+    "A small chat model in the pool would draft for it, and make it faster.",
+    "पूल में एक छोटा चैट मॉडल हो तो वह इसके लिए ड्राफ़्ट बनाकर इसे तेज़ करेगा।",
+  ],
+  draft_not_running: [
+    "Its draft model is not running yet; more memory on its first machine may help.",
+    "इसका ड्राफ़्ट मॉडल अभी नहीं चल रहा; पहली मशीन पर ज़्यादा मेमोरी से मदद मिल सकती है।",
+  ],
+  draft_other_family: [
+    "A small model of its own family would draft better.",
+    "इसी परिवार का छोटा मॉडल बेहतर ड्राफ़्ट बनाएगा।",
+  ],
   layoutUnmeasured: [
     "Speeds appear once these machines have answered.",
     "इन मशीनों के उत्तर देने के बाद गति दिखेगी।",

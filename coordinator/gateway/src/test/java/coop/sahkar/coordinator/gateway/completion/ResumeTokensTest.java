@@ -78,7 +78,8 @@ class ResumeTokensTest {
                                 Capability.PLANNED_SESSIONS,
                                 Capability.ENCODERS,
                                 Capability.V09_MODELS,
-                                Capability.IMAGE_ENCODER));
+                                Capability.IMAGE_ENCODER,
+                                Capability.DRAFT_TRANSLATION));
         Ticket plain = ticket("caller", 3);
         Ticket ticket =
                 new Ticket(

@@ -366,7 +366,8 @@ public final class StatusReport {
     /** Returns the state of a model that is not ready, but will be when it is asked for. */
     public static Optional<String> pendingState(ModelCoverage model) {
         return switch (model.getState()) {
-            case MODEL_STATE_ON_DEMAND -> Optional.of("on demand");
+            case MODEL_STATE_ON_DEMAND ->
+                    Optional.of(model.getDraftOnly() ? "drafts only" : "on demand");
             case MODEL_STATE_LOADING -> Optional.of("loading");
             default -> Optional.empty();
         };

@@ -57,6 +57,9 @@ final class FitTable {
                         .filter(fit -> fit.getTurnResponseTokens() > 0)
                         .map(FitTable::typicalTurn)
                         .collect(Collectors.joining())
+                + (fits.size() == 1 && !fits.getFirst().getDraftModel().isEmpty()
+                        ? draftModel(fits.getFirst()).strip() + "\n"
+                        : "")
                 + "HOURS of a week's %d are covered by the donors' schedules.\n"
                         .formatted(PoolCapacity.WEEK_HOURS)
                 + fits.stream()
@@ -86,6 +89,22 @@ final class FitTable {
     static String donors(ModelFit fit, String adjective) {
         return "%d %sdonor%s"
                 .formatted(fit.getAddedDonors(), adjective, fit.getAddedDonors() == 1 ? "" : "s");
+    }
+
+    /** Names the draft model in one sentence, with a space before it; empty if there is none. */
+    static String draftModel(ModelFit fit) {
+        if (fit.getAddedDraftBytes() > 0) {
+            return " If its workers are far apart, the pool downloads %s (%s, licence %s) as its draft model, which multiplies the speed; 'sahkar publish --no-draft' or 'sahkar models draft %s --none' declines."
+                    .formatted(
+                            fit.getDraftModel(),
+                            ByteSizes.format(fit.getAddedDraftBytes()),
+                            fit.getAddedDraftLicence(),
+                            fit.getName());
+        }
+        return fit.getDraftModel().isEmpty()
+                ? ""
+                : " If its workers are far apart, %s drafts for it, which multiplies the speed."
+                        .formatted(fit.getDraftModel());
     }
 
     static String speed(ModelFit fit) {

@@ -60,7 +60,9 @@ public final class MemoryEstimate {
             throw new CommandFailure(
                     ExitCode.FAILED, fit.getShortfall() + " Then publish the model again.");
         }
-        return (fit.getUntested() ? FitTable.untested(fit) + " " : "") + memory(fit, pool);
+        return (fit.getUntested() ? FitTable.untested(fit) + " " : "")
+                + memory(fit, pool)
+                + FitTable.draftModel(fit);
     }
 
     /** A pinned model of the same name is replaced, so its memory counts as free. */

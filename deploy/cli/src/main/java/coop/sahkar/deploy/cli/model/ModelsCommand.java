@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.cli.model;
 
+import com.google.common.primitives.Booleans;
 import coop.sahkar.base.HumanFormat;
 import coop.sahkar.base.ModelNames;
 import coop.sahkar.base.files.FileErrors;
@@ -90,7 +91,8 @@ import picocli.CommandLine.Parameters;
             "  sahkar models defaults large-model --file     use its file's sampling",
             "  sahkar models defaults large-model temperature=0.6 reasoning_budget=4k",
             "  sahkar models draft large-model small-model   set the draft model",
-            "  sahkar models draft large-model --none        remove the draft model"
+            "  sahkar models draft large-model --none        use no draft model",
+            "  sahkar models draft large-model --auto        let the pool choose it again"
         })
 public final class ModelsCommand extends Subcommand {
     /** The list does not wait long for the plans below it. */
@@ -131,11 +133,11 @@ public final class ModelsCommand extends Subcommand {
         KEEP,
         @ActionHelp(
                 value = {
-                    "Set a draft model for speculative decoding.",
-                    "A draft model, for speculative decoding, is a small published model with the same vocabulary as a large one, usually from the same family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own."
+                    "Override the pool's choice of a draft model.",
+                    "A draft model, for speculative decoding, is a small published model of any family. It runs next to the large model's first layers if that worker has spare memory, and proposes draft tokens, so that one round trip through the workers yields several tokens. The large model verifies every draft token, so the output remains its own. The pool chooses one where workers are far apart; one that you set runs everywhere."
                 },
                 parameters = "MODEL [DRAFT-MODEL]",
-                options = "--none --reason")
+                options = "--none --auto --reason")
         DRAFT,
         @ActionHelp(
                 value = {
@@ -179,8 +181,11 @@ public final class ModelsCommand extends Subcommand {
     @Option(
             names = "--none",
             description =
-                    "draft: remove the draft model. context: use the policy's limit. defaults: remove all, including the file's.")
+                    "draft: use no draft model. context: use the policy's limit. defaults: remove all, including the file's.")
     private boolean none;
+
+    @Option(names = "--auto", description = "draft: let the pool choose the draft model.")
+    private boolean automatic;
 
     @Option(
             names = "--file",
@@ -210,6 +215,9 @@ public final class ModelsCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "Only draft, context and defaults take a value, or --none, and fit a context length; see --help.");
+        }
+        if (automatic && action != Action.DRAFT) {
+            throw new CommandFailure(ExitCode.USAGE, "Only draft takes --auto; see --help.");
         }
         return switch (action) {
             case LIST -> list();
@@ -453,23 +461,31 @@ public final class ModelsCommand extends Subcommand {
 
     private int setDraftModel() {
         requireModel();
-        if (none != value().isEmpty()) {
+        if (Booleans.countTrue(none, automatic, !value().isEmpty()) != 1) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "Specify the draft model for %s, or use --none.".formatted(model));
+                    "Specify the draft model for %s, or use --none or --auto.".formatted(model));
         }
         SetDraftModelRequest request =
-                SetDraftModelRequest.newBuilder().setModel(model).setDraftModel(value()).build();
+                SetDraftModelRequest.newBuilder()
+                        .setModel(model)
+                        .setDraftModel(value())
+                        .setAutomatic(automatic)
+                        .build();
         SetDraftModelReply reply = operator.call(stub -> stub.setDraftModel(request));
         String draftModelId = reply.getDraftModelId();
         output.print(
                 out(),
                 () -> Json.object("id", reply.getModelId(), "draft_model", draftModelId),
                 () ->
-                        none
-                                ? "%s no longer has a draft model.".formatted(reply.getModelId())
-                                : "%s is the draft model for %s on workers with memory for both; 'sahkar status' shows which."
-                                        .formatted(draftModelId, reply.getModelId()));
+                        automatic
+                                ? "The pool chooses the draft model for %s."
+                                        .formatted(reply.getModelId())
+                                : none
+                                        ? "%s no longer has a draft model."
+                                                .formatted(reply.getModelId())
+                                        : "%s is the draft model for %s on workers with memory for both; 'sahkar status' shows which."
+                                                .formatted(draftModelId, reply.getModelId()));
         return ExitCode.OK;
     }
 

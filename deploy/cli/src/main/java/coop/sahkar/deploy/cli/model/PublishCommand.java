@@ -17,7 +17,6 @@ import coop.sahkar.deploy.cli.support.Subcommand;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.model.architecture.Encoders;
 import coop.sahkar.model.manifest.GgufManifest;
-import coop.sahkar.model.store.ModelsClient;
 import coop.sahkar.model.store.piece.StoreException;
 import coop.sahkar.model.store.publish.ModelOrigin;
 import coop.sahkar.model.store.publish.OriginalFiles;
@@ -112,6 +111,12 @@ public final class PublishCommand extends Subcommand {
             description =
                     "Use the model's own chat template, also if the published version overrides it.")
     private boolean withoutTemplate;
+
+    @Option(
+            names = "--no-draft",
+            description =
+                    "Use no draft model for it. Default: between distant workers, the pool chooses one, and downloads one if it has none.")
+    private boolean withoutDraft;
 
     @Mixin private SidecarOptions sidecars = new SidecarOptions();
 
@@ -216,7 +221,7 @@ public final class PublishCommand extends Subcommand {
             }
             published.warning().ifPresent(this::note);
             chatWarning(published).ifPresent(this::note);
-            suggestDraftModel(published.modelId(), client, transport);
+
             if (serve || urls.isEmpty()) {
                 if (serve && published.alreadyPublished()) {
                     ModelReadiness.awaitVerified(
@@ -263,15 +268,6 @@ public final class PublishCommand extends Subcommand {
         if (serve && !stay) {
             awaitSecondHolders(modelId);
         }
-    }
-
-    private void suggestDraftModel(String modelId, InferenceClient client, Transport transport)
-            throws InterruptedException {
-        DraftSuggestion.of(
-                        modelId,
-                        client.models(),
-                        new ModelsClient(coordinators(), transport, Time.system()))
-                .ifPresent(this::note);
     }
 
     private List<String> coordinators() {
@@ -332,6 +328,10 @@ public final class PublishCommand extends Subcommand {
         return PublishOptions.local(coordinators(), Time.system())
                 .withName(name)
                 .withReplace(replace)
+                .withDrafting(
+                        withoutDraft
+                                ? PublishOptions.Drafting.WITHOUT_DRAFT
+                                : PublishOptions.Drafting.UNCHANGED)
                 .withDropped(withoutTemplate, sidecars.omitsProjector())
                 .withChatTemplate(chatTemplate)
                 .withMinStages(minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)

@@ -158,17 +158,26 @@ final class LocalOperatorTools implements OperatorTools {
     public PublishedModel publish(String model, boolean replace, ProgressListener listener)
             throws IOException, InterruptedException {
         Optional<Path> file = publishableFile(model);
+        boolean draftOnly =
+                coordinator.adoptedModels().filter(models -> models.addsAsDraft(model)).isPresent();
         GatewayAddress address = gateway;
         try {
             ModelOrigin origin =
                     ModelLocator.open(model, file, System.getenv(), listener::onNotice);
             origin.keepLongScanUnder(data);
-            listener.onNotice(describeMemoryNeeded(origin));
+            listener.onNotice(
+                    draftOnly
+                            ? "The pool adds it as a draft model, for a model whose workers are far apart."
+                            : describeMemoryNeeded(origin));
             PublishOptions options =
                     PublishOptions.local(
                                     List.of(address.listen().forLocalClient().toString()),
                                     coordinator.time())
                             .withReplace(replace || isAdoptedAsReplacement(model))
+                            .withDrafting(
+                                    draftOnly
+                                            ? PublishOptions.Drafting.DRAFT_ONLY
+                                            : PublishOptions.Drafting.UNCHANGED)
                             .withSources(List.of(), origin.requiresServing())
                             .withBind(
                                     new InetSocketAddress(address.listen().host(), 0),

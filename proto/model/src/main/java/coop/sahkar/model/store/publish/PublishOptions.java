@@ -17,6 +17,7 @@ import java.util.function.Consumer;
  * @param replace whether the model takes its name from another one, once it is ready
  * @param dropChatTemplate whether it does without the previous version's chat template override
  * @param dropProjector whether it may replace a version that reads images, although it does not
+ * @param drafting its part in speculative decoding
  * @param sources additional addresses that serve the same file by byte range
  * @param serve whether this process serves the file to workers
  * @param bind the listen address for serving; port 0 picks a free port
@@ -33,6 +34,7 @@ public record PublishOptions(
         boolean replace,
         boolean dropChatTemplate,
         boolean dropProjector,
+        Drafting drafting,
         List<String> sources,
         boolean serve,
         InetSocketAddress bind,
@@ -42,6 +44,15 @@ public record PublishOptions(
         Time time) {
     /** Keeps the setting of an already published model; otherwise uses as few spans as fit. */
     public static final int KEEP_MIN_STAGES = -1;
+
+    /** A model's part in speculative decoding. */
+    public enum Drafting {
+        /** The pool chooses a new model's draft model; a published model keeps its setting. */
+        UNCHANGED,
+        WITHOUT_DRAFT,
+        /** It only drafts for other models. */
+        DRAFT_ONLY
+    }
 
     public PublishOptions {
         coordinators = List.copyOf(coordinators);
@@ -67,6 +78,10 @@ public record PublishOptions(
 
     public PublishOptions withReplace(boolean newReplace) {
         return with(b -> b.replace = newReplace);
+    }
+
+    public PublishOptions withDrafting(Drafting newDrafting) {
+        return with(b -> b.drafting = newDrafting);
     }
 
     /** Returns a copy that gives up these parts of the previous version. */
@@ -104,6 +119,7 @@ public record PublishOptions(
         builder.replace = replace;
         builder.dropChatTemplate = dropChatTemplate;
         builder.dropProjector = dropProjector;
+        builder.drafting = drafting;
         builder.sources = sources;
         builder.serve = serve;
         builder.bind = bind;
@@ -123,6 +139,7 @@ public record PublishOptions(
         boolean replace;
         boolean dropChatTemplate;
         boolean dropProjector;
+        Drafting drafting = Drafting.UNCHANGED;
         List<String> sources = List.of();
         boolean serve = true;
         InetSocketAddress bind = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
@@ -145,6 +162,7 @@ public record PublishOptions(
                     replace,
                     dropChatTemplate,
                     dropProjector,
+                    drafting,
                     sources,
                     serve,
                     bind,

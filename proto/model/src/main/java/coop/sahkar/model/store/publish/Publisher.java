@@ -120,7 +120,9 @@ public final class Publisher {
         List<String> webSources =
                 sources.stream().filter(source -> source.startsWith("http")).toList();
         boolean gated = origin.requiresServing() && options.sources().isEmpty();
-        if (webSources.isEmpty() || gated) {
+        if (webSources.isEmpty()
+                || gated
+                || options.drafting() == PublishOptions.Drafting.DRAFT_ONLY) {
             return origin.scan(options.threads(), progress);
         }
         List<String> unknown =
@@ -226,7 +228,10 @@ public final class Publisher {
                 PublishRequest.newBuilder()
                         .setManifest(wire)
                         .addAllSources(sources)
-                        .setReplace(options.replace());
+                        .setReplace(options.replace())
+                        .setDraftOnly(options.drafting() == PublishOptions.Drafting.DRAFT_ONLY)
+                        .setWithoutDraft(
+                                options.drafting() == PublishOptions.Drafting.WITHOUT_DRAFT);
         if (options.minStages() != PublishOptions.KEEP_MIN_STAGES) {
             request.setMinStages(options.minStages());
         }
