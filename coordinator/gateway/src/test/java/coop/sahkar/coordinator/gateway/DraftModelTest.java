@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.PublishModel;
@@ -57,7 +58,7 @@ class DraftModelTest {
         assertThatThrownBy(() -> set(ScriptedPool.HOST_KEY, "small", "large"))
                 .hasMessageMatching("INVALID_ARGUMENT: large has .* must be the smaller one.*\\.");
         assertThat(set(ScriptedPool.HOST_KEY, LARGE.id(), "").getDraftModelId()).isEmpty();
-        assertThat(drafts()).containsExactly("", "");
+        assertThat(drafts()).containsExactly(DraftChoice.NONE, "");
     }
 
     @Test

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.server.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.deploy.e2e.ConfiguredPath;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
@@ -15,7 +16,6 @@ import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.TokenChance;
-import coop.sahkar.deploy.e2e.ConfiguredPath;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;

@@ -611,9 +611,9 @@ class ShardHostTest {
     void aFailedDraftModelFreesItsWeightsBeforeTheRetry() {
         host.assign(want(1, key(0, 2)));
         awaitPhases(ShardPhase.SERVING);
-        loader.tokenText = "other";
+        loader.maxSequences = 1;
         host.assign(withDraftModel(want(2, key(0, 2))));
-        await().until(() -> host.shards().getFirst().draftProblem().contains("incompatible"));
+        await().until(() -> host.shards().getFirst().draftProblem().contains("has no memory"));
         await().untilAsserted(() -> assertThat(loader.open).hasValue(1));
     }
 

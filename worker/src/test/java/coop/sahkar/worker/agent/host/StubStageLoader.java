@@ -18,7 +18,6 @@ import coop.sahkar.worker.stage.Vocabulary;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -44,7 +43,7 @@ final class StubStageLoader implements StageLoader {
     final AtomicInteger probes = new AtomicInteger();
     volatile float probeValue = 1;
     volatile String refusal = "";
-    volatile String tokenText = "";
+    volatile int maxSequences = Integer.MAX_VALUE;
     volatile String projectorRefusal = "";
     final List<Path> projectors = new CopyOnWriteArrayList<>();
 
@@ -68,11 +67,10 @@ final class StubStageLoader implements StageLoader {
                         8,
                         3,
                         options.kvCells(),
-                        options.maxSequences(),
+                        Math.min(maxSequences, options.maxSequences()),
                         options.maxRows());
         LoadedStage stage =
-                new LoadedStage(
-                        new StubStage(shape, () -> onCompute.run()), new ThreeTokens(tokenText));
+                new LoadedStage(new StubStage(shape, () -> onCompute.run()), new ThreeTokens());
         return new Loaded() {
             @Override
             public void loadProjector(Path projector, int threads) throws StageException {
@@ -173,7 +171,7 @@ final class StubStageLoader implements StageLoader {
         public void close() {}
     }
 
-    private record ThreeTokens(String tokenText) implements Vocabulary {
+    private record ThreeTokens() implements Vocabulary {
         @Override
         public int size() {
             return 3;
@@ -186,7 +184,7 @@ final class StubStageLoader implements StageLoader {
 
         @Override
         public byte[] piece(int token) {
-            return tokenText.getBytes(StandardCharsets.UTF_8);
+            return new byte[0];
         }
 
         @Override
