@@ -123,7 +123,6 @@ public final class DraftChoice {
                 state.models().values().stream()
                         .filter(model ->
                                 model.phase().hasName()
-                                        && model.withdrawnAtMillis() == 0
                                         && ModelTask.of(model.manifest()) == ModelTask.GENERATION);
         return best(usable, model -> Traits.of(model.manifest()), target);
     }

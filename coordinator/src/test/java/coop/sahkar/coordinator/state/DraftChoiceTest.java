@@ -132,6 +132,8 @@ class DraftChoiceTest {
         split(30_000);
         publish(FOREIGN, Naming.DRAFT_ONLY);
 
+        apply(new Command.ScheduleWithdrawal(FOREIGN.id(), 0, Long.MAX_VALUE));
+        assertThat(heads().missingDraftModels()).as("during the notice").isEmpty();
         apply(new Command.WithdrawModel(FOREIGN.id()));
 
         assertThat(heads().missingDraftModels()).isEmpty();

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.tuple;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.base.ApiKeyFormat;
@@ -14,9 +15,11 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.JoinTokenRecord;
 import coop.sahkar.coordinator.state.MachineHistory;
+import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.SignupProblem;
 import coop.sahkar.coordinator.state.WorkerRecord;
@@ -570,6 +573,18 @@ class ReleasedDataIT {
         withLog((address, log) -> {
             assertThat(log.state().policy().defaultMaxTokens()).isZero();
             assertThat(runAsOperator(address, "record")).contains("safe defaults after an upgrade");
+            assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
+        });
+    }
+
+    @Test
+    void format17KeepsADeclinedDraftModelAndOneThatOnlyDrafts() throws IOException {
+        var _ = restore("17/backup");
+
+        withLog((address, log) -> {
+            assertThat(log.state().models().values())
+                    .extracting(ModelRecord::isDraftOnly, ModelRecord::draftModelId)
+                    .containsExactly(tuple(true, ""), tuple(false, DraftChoice.NONE));
             assertThat(runAsOperator(address, "record", "verify")).contains("is valid");
         });
     }
