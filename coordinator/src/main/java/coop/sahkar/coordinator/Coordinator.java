@@ -214,13 +214,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
         this.caKey = new CaKeyReplicator(identity, log, features, time);
         this.workerControl = createWorkerControl(latencies, unixMillis);
         this.statusView = createStatusView(latencies);
-        this.adoptedModels =
-                new AdoptedModels(
-                        servingLog,
-                        () ->
-                                new DistantHeads(log.state(), latencies, liveness.clockMillis())
-                                        .missingDraftModels(),
-                        time);
+        this.adoptedModels = createAdoptedModels(latencies);
         this.models = createModelsService(unixMillis);
         this.withdrawals =
                 new WithdrawalLoop(
@@ -351,6 +345,15 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 placement::moves,
                 time::unixMillis,
                 relay.manager());
+    }
+
+    private AdoptedModels createAdoptedModels(LatencyTable latencies) {
+        return new AdoptedModels(
+                servingLog,
+                () ->
+                        new DistantHeads(log.state(), latencies, liveness.clockMillis())
+                                .missingDraftModels(),
+                time);
     }
 
     private ModelsService createModelsService(LongSupplier unixMillis) {

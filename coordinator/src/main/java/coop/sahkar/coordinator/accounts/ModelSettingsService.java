@@ -12,7 +12,6 @@ import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.Command.SetPinned;
 import coop.sahkar.coordinator.state.command.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.command.ReplicatedLog;
-import coop.sahkar.proto.v1.SetDraftModelReply;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -71,6 +70,9 @@ public final class ModelSettingsService extends AdminServiceBase {
         return setWithdrawalTime(caller, name, unixMillis.getAsLong(), 0);
     }
 
+    /** A model, and its draft model; that id is empty if it has none. */
+    public record Drafted(String modelId, String draftModelId) {}
+
     /**
      * Sets a model's draft model for speculative decoding.
      *
@@ -78,20 +80,17 @@ public final class ModelSettingsService extends AdminServiceBase {
      * @param draft the draft model's id or name; empty for none
      * @param automatic whether the pool chooses instead
      */
-    public SetDraftModelReply setDraftModel(
-            Caller caller, String name, String draft, boolean automatic) {
+    public Drafted setDraftModel(Caller caller, String name, String draft, boolean automatic) {
         ModelRecord model = resolveModel(name);
         boolean chooses = log.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
         String unnamed = chooses && !automatic ? DraftChoice.NONE : "";
         String draftId = draft.isEmpty() ? unnamed : resolveModel(draft).id();
         act(caller, new SetDraftModel(model.id(), draftId));
-        return SetDraftModelReply.newBuilder()
-                .setModelId(model.id())
-                .setDraftModelId(
-                        DraftChoice.of(log.state(), model.withDraftModel(draftId))
-                                .map(ModelRecord::id)
-                                .orElse(""))
-                .build();
+        return new Drafted(
+                model.id(),
+                DraftChoice.of(log.state(), model.withDraftModel(draftId))
+                        .map(ModelRecord::id)
+                        .orElse(""));
     }
 
     /**

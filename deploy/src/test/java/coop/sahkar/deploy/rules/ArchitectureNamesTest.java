@@ -22,7 +22,7 @@ class ArchitectureNamesTest {
     private static final Pattern EXEMPT =
             Pattern.compile(
                     "/model/(architecture|synthetic)/|/lab/simulate/"
-                            + "|/(WellKnownModels|DraftSuggestion|ImitatedDonor|Capabilities)\\.java");
+                            + "|/(WellKnownModels|DraftChoice|ImitatedDonor|Capabilities)\\.java");
 
     /** Words that name something else in these files. */
     private static final Map<String, List<String>> HOMONYMS =

@@ -305,10 +305,9 @@ public final class ModelFits implements AutoCloseable {
         Optional<String> unknown =
                 unknownArchitecture(model.architecture(), current.get().workers());
         ModelFit.Builder fit =
-                model.describe(wanted)
+                withDraftModel(model.describe(wanted), model)
                         .setUntested(Architecture.of(model.architecture()).isUntested())
                         .setUnknownArchitecture(unknown.isPresent());
-        addDraftModel(fit, model);
         if (forecast.turn() != null) {
             fit.setTurnPromptTokens(forecast.turn().promptTokens())
                     .setTurnResponseTokens(forecast.turn().responseTokens())
@@ -333,7 +332,7 @@ public final class ModelFits implements AutoCloseable {
                 .build();
     }
 
-    private void addDraftModel(ModelFit.Builder fit, Candidate model) {
+    private ModelFit.Builder withDraftModel(ModelFit.Builder fit, Candidate model) {
         PoolState state = pool.state();
         ModelFootprint footprint = model.sizes().footprint();
         ModelRecord known = state.nameHolder(model.name()).orElse(null);
@@ -356,6 +355,7 @@ public final class ModelFits implements AutoCloseable {
                                     .setAddedDraftBytes(draft.traits().fileBytes())
                                     .setAddedDraftLicence(draft.licence()));
         }
+        return fit;
     }
 
     /** A model takes over the setting of the one whose name it gets. */

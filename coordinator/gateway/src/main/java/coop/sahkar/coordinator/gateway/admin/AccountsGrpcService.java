@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.AttemptLimiter;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.ModelSettingsService;
 import coop.sahkar.coordinator.gateway.http.Callers;
 import coop.sahkar.coordinator.limits.UsageSnapshot;
 import coop.sahkar.coordinator.state.ModelRecord;
@@ -221,12 +222,21 @@ public final class AccountsGrpcService extends AccountsGrpc.AccountsImplBase {
     public void setDraftModel(SetDraftModelRequest r, StreamObserver<SetDraftModelReply> out) {
         respond(
                 out,
-                caller ->
-                        accessControl
-                                .accounts()
-                                .models()
-                                .setDraftModel(
-                                        caller, r.getModel(), r.getDraftModel(), r.getAutomatic()));
+                caller -> {
+                    ModelSettingsService.Drafted set =
+                            accessControl
+                                    .accounts()
+                                    .models()
+                                    .setDraftModel(
+                                            caller,
+                                            r.getModel(),
+                                            r.getDraftModel(),
+                                            r.getAutomatic());
+                    return SetDraftModelReply.newBuilder()
+                            .setModelId(set.modelId())
+                            .setDraftModelId(set.draftModelId())
+                            .build();
+                });
     }
 
     @Override
