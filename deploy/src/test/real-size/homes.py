@@ -29,7 +29,7 @@ class Homes:
     """Each uplink has a drop-tail queue of 100 ms. Downlinks are unlimited."""
 
     def __init__(self, count, mbit, round_trip_millis):
-        self.mbit = mbit
+        self.mbit = multiprocessing.RawValue("d", mbit)
         self.offline = multiprocessing.RawArray("b", count + 1)
         self.namespaces, devices = [], []
         server = os.open("/proc/self/ns/net", os.O_RDONLY)
@@ -67,7 +67,7 @@ class Homes:
                     or (full and len(packet) > SMALL_PACKET_BYTES)
                 ):
                     continue
-                mbit = self.mbit if source else SERVER_MBIT
+                mbit = self.mbit.value if source else SERVER_MBIT
                 free_at[source] = max(now, free_at[source]) + len(packet) * 8e-6 / mbit
                 heapq.heappush(
                     in_flight, (free_at[source] + delay, next(order), target, packet)

@@ -219,7 +219,7 @@ class Pool:
 class Turn(threading.Thread):
     """One streamed chat completion, which starts at once. All times are monotonic."""
 
-    def __init__(self, pool, key, model, messages, max_tokens):
+    def __init__(self, pool, key, model, messages, max_tokens, **parameters):
         super().__init__(daemon=True)
         # Rejected draft tokens would count as recomputed rows.
         body = {
@@ -232,7 +232,7 @@ class Turn(threading.Thread):
             "seed": 1,
             "stream": True,
             "stream_options": {"include_usage": True},
-        }
+        } | parameters
         headers = {"content-type": "application/json", "authorization": "Bearer " + key}
         self.request = urllib.request.Request(
             pool.url + "/v1/chat/completions", json.dumps(body).encode(), headers
