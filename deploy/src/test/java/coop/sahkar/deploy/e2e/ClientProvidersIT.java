@@ -128,12 +128,17 @@ class ClientProvidersIT extends WithPool {
                     .matches("\\{\"kind\": ?\"(worker|member)\", ?\"blocks\": ?-?[0-9]+\\}")
                     .isEqualTo(http.complete(structured).text());
 
-            InferenceRequest withTools = request.with(List.of(tool));
+            // Batches round differently from run to run, which can reorder tokens that nearly tie.
+            // Each of these greedy tokens leads by more than one logit.
+            InferenceRequest withTools =
+                    request.with(List.of(tool))
+                            .with(GenerationOptions.builder().maxTokens(16).temperature(0).build());
             Completion byGrpc = pool().client().complete(withTools);
             Completion byHttp = http.complete(withTools);
             assertThat(byGrpc.text()).isEqualTo(byHttp.text());
             assertThat(pool().client().countTokens(withTools))
-                    .isEqualTo(byGrpc.usage().promptTokens());
+                    .isEqualTo(byGrpc.usage().promptTokens())
+                    .isEqualTo(byHttp.usage().promptTokens());
             assertThat(pool().client().countTokens(Questions.continued(pool().model(), 12)))
                     .isEqualTo(
                             pool().client()
