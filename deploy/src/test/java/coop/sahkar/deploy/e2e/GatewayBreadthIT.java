@@ -76,7 +76,7 @@ class GatewayBreadthIT extends WithPool {
                 List.of(
                         "'top_n_sigma':0.1",
                         "'top_a':1",
-                        "'top_k':9,'dynatemp_low':0,'dynatemp_high':5")) {
+                        "'top_k':9,'dynatemp_low':0,'dynatemp_high':5,'dynatemp_exponent':5")) {
             assertThat(sample("'temperature':5," + sharp)).as(sharp).isEqualTo(greedy);
         }
         for (String other :
