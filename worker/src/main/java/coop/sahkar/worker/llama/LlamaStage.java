@@ -743,6 +743,13 @@ public final class LlamaStage implements Stage {
         return !library.abi().needsContiguousCells() && !separateCaches;
     }
 
+    @Override
+    public boolean beginDrafts(int sequence) {
+        requireOwner();
+        requireSequence(sequence);
+        return checkpoints != null && checkpoints.beginDrafts(sequence, lengths[sequence]);
+    }
+
     /** {@inheritDoc} A hybrid model loses its {@link RecurrentCheckpoints}. */
     @Override
     public @Nullable OffloadedKv offload(int sequence, long maxBytes) {

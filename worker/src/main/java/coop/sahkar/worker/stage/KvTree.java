@@ -19,7 +19,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A {@linkplain Stage#recurrent recurrent} state cannot be split by position. There the tree is
  * a single line on a copy of the trunk, nothing is promoted, and the caller computes the accepted
- * tokens again when the line ends.
+ * tokens again when the line ends. If the stage {@linkplain Stage#draftsInPlace drafts in place},
+ * that line's lane is the trunk itself, which is truncated again before any other use.
  *
  * <p>Confined to the stage's thread.
  *
@@ -185,6 +186,11 @@ public final class KvTree<T> {
     private int fork(Node<T> node, BatchInput rows) {
         if (stage.recurrent() && (node != root || cells > 0)) {
             return SequencePool.NONE;
+        }
+        if (stage.draftsInPlace()) {
+            int own = trunk.getAsInt();
+            shared[own] = trunkLength();
+            return stage.beginDrafts(own) ? own : SequencePool.NONE;
         }
         int lane = idleLane();
         if (lane == SequencePool.NONE) {

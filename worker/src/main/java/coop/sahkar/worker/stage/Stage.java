@@ -146,6 +146,24 @@ public interface Stage extends AutoCloseable {
     }
 
     /**
+     * True if drafts are appended to their session's own sequence, because a copy of its recurrent
+     * state would copy its whole KV cache.
+     */
+    default boolean draftsInPlace() {
+        return recurrent() && !mixesSequences();
+    }
+
+    /**
+     * For a stage that {@link #draftsInPlace}: makes the next {@link #truncate} to the sequence's
+     * present length exact. The rows until then are drafts.
+     *
+     * @return false if the state could not be saved
+     */
+    default boolean beginDrafts(int sequence) {
+        return false;
+    }
+
+    /**
      * Moves the KV state of {@code sequence} out of the cache, where it slows down other sequences,
      * and leaves the sequence empty.
      *

@@ -63,6 +63,9 @@ public class ArithmeticStage implements Stage {
      */
     private final int[] lastBatchStart;
 
+    /** For each sequence, its length before the drafts that it holds in place; 0 without any. */
+    private final int[] draftStart;
+
     private final List<List<long[]>> kv = new ArrayList<>();
     private final MemorySegment hidden;
     private final MemorySegment logits;
@@ -85,6 +88,7 @@ public class ArithmeticStage implements Stage {
         this.shape = shape;
         this.recurrent = recurrent;
         this.lastBatchStart = new int[shape.maxSequences()];
+ this.draftStart = new int[shape.maxSequences()];
         for (int i = 0; i < shape.maxSequences(); i++) {
             kv.add(new ArrayList<>());
         }
@@ -163,7 +167,9 @@ public class ArithmeticStage implements Stage {
             throw new IllegalStateException("sequences with more than one row in one batch");
         }
         for (int row = 0; row < rows.count(); row++) {
-            lastBatchStart[rows.sequence[row]] = cells(rows.sequence[row]);
+            if (draftStart[rows.sequence[row]] == 0) {
+                lastBatchStart[rows.sequence[row]] = cells(rows.sequence[row]);
+            }
         }
         for (int row = 0; row < rows.count(); row++) {
             long input = shape.isHead() ? rows.token[row] : read(rows.hiddenOf(row));
@@ -218,6 +224,12 @@ public class ArithmeticStage implements Stage {
     }
 
     @Override
+    public boolean beginDrafts(int sequence) {
+        draftStart[sequence] = cells(sequence);
+        return true;
+    }
+
+    @Override
     public MemorySegment hiddenStates() {
         return hidden;
     }
@@ -232,9 +244,12 @@ public class ArithmeticStage implements Stage {
     public int truncate(int sequence, int position) {
         List<long[]> cells = kv.get(sequence);
         int kept = Math.min(position, cells.size());
-        if (recurrent && kept < cells.size()) {
+        if (draftStart[sequence] > 0 && position != draftStart[sequence]) {
+            throw new IllegalStateException("sequence %d still has drafts".formatted(sequence));
+        } else if (recurrent && kept < cells.size() && draftStart[sequence] == 0) {
             kept = kept < lastBatchStart[sequence] ? 0 : lastBatchStart[sequence];
         }
+        draftStart[sequence] = 0;
         cells.subList(kept, cells.size()).clear();
         lastBatchStart[sequence] = Math.min(lastBatchStart[sequence], kept);
         return kept;

@@ -26,6 +26,8 @@ import java.util.Objects;
 import java.util.Random;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Draft trees in a ring whose links are slow. The fake model's output depends on every earlier row.
@@ -96,9 +98,12 @@ class PipelinedDraftsTest {
                 .isLessThan(ring.worker("w0").stage.computedRows() * 2 / 3);
     }
 
-    @Test
-    void aRecurrentModelGetsASingleLine() {
-        RingSimulation ring = ring(1, true).with(ROUTE, 2000, 32);
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aRecurrentModelGetsASingleLine(boolean separateCaches) {
+        RingSimulation ring = ring(1, true);
+        ring.separateCaches = separateCaches;
+        ring.with(ROUTE, 2000, separateCaches ? 1 : 32);
 
         assertThat(generate(ring).draftsAccepted()).isGreaterThan(TOKENS / 4);
         assertThat(branches(draftFrames(ring))).isFalse();
@@ -201,9 +206,9 @@ class PipelinedDraftsTest {
         int sessions = 1 + random.nextInt(4);
         int positions = PROMPT.length + TOKENS;
         List<RouteStage> route = Routes.even(1 + random.nextInt(4));
-        RingSimulation ring =
-                ring(seed, seed % 4 == 3)
-                        .with(
+        RingSimulation ring = ring(seed, seed % 4 == 3);
+        ring.separateCaches = seed % 8 == 7;
+        ring.with(
                                 route,
                                 sessions * positions + random.nextInt(30),
                                 sessions + 1 + random.nextInt(20));

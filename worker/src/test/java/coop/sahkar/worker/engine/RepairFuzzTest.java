@@ -97,7 +97,7 @@ class RepairFuzzTest {
         ring.recurrent = seed % 4 == 3;
         ring.prunes = seed % 8 == 5;
         ring.uploadsWeights = stage -> seed % 5 == 4 && !stage.span().isHead();
-        ring.separateCaches = seed % 7 == 6;
+        ring.separateCaches = seed % 7 == 6 || seed % 8 == 7;
         ring.distant = seed % 3 == 1;
         long logBytes = RingFuzzTest.oneOf(random, 0, 100, 400, 100_000);
         ring.logs(logBytes, (int) RingFuzzTest.oneOf(random, 0, 0, 2, 1000), 160);

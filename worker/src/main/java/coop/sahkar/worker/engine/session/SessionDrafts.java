@@ -235,6 +235,13 @@ public final class SessionDrafts {
         tree.returnIdleLanes(0);
     }
 
+    /** Leaves only committed rows in the session's own sequence, so that it can be copied. */
+    void vacateTrunk() {
+        if (stage.draftsInPlace()) {
+            release();
+        }
+    }
+
     /** Forgets all ids and line numbers, which another generation or head will count anew. */
     void reset() {
         release();

@@ -351,6 +351,9 @@ public final class SessionTable {
 
     /** The most leaves that a session's draft tree may have here. */
     public int draftBranches() {
+        if (stage.draftsInPlace()) {
+            return 1;
+        }
         return stage.supportsDraftTrees()
                 ? Math.min(sequences.branchesPerTree(), stage.recurrent() ? 1 : Integer.MAX_VALUE)
                 : 0;

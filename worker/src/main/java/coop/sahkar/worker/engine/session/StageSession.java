@@ -283,6 +283,7 @@ public final class StageSession {
         if (!(state instanceof Running) || end > 0) {
             throw illegalInState("copy a prefix");
         }
+        source.draftTree.vacateTrunk();
         if (!kv.copyPrefix(source.kv, source.held, positions)) {
             return false;
         }

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * two checkpoint sequences: one among its last decode steps, for route repair, and one at the start
  * of its last prompt chunk. The latter is near the end of the prompt, where the next chat turn
  * resumes if the template drops reasoning. With {@link StateSnapshots}, the checkpoints are copies
- * in host memory instead.
+ * in host memory instead, and a third one precedes the drafts that a sequence holds.
  *
  * <p>A checkpoint shares every KV cell of its sequence and forces llama.cpp to build a new graph,
  * so decode steps take one only once per {@link #INTERVAL}. The intervals start at the same
@@ -23,6 +23,10 @@ public final class RecurrentCheckpoints {
     static final int INTERVAL = 64;
 
     private static final int NO_INTERVAL = -1;
+    
+    /** The kinds of checkpoint, latest first. A snapshot before drafts has its sequence's id. */
+    private static final int DRAFTS = 0;
+
     private static final int ROW = 1;
     private static final int CHUNK = 2;
 
@@ -63,7 +67,8 @@ public final class RecurrentCheckpoints {
         for (int row = 0; row < (oneSequence ? 1 : rows.count()); row++) {
             int sequence = rows.sequence[row];
             int length = lengths[sequence];
-            if (!chunk && coveredIntervals[sequence] == length / INTERVAL) {
+            if (checkpointLengths[checkpointId(sequence, DRAFTS)] > 0
+                    || (!chunk && coveredIntervals[sequence] == length / INTERVAL)) {
                 continue;
             }
             discard(sequence, ROW);
@@ -82,6 +87,14 @@ public final class RecurrentCheckpoints {
         }
     }
 
+    /** Checkpoints a sequence that takes no others until it is rolled back; false on failure. */
+    public boolean beginDrafts(int sequence, int length) {
+        int checkpoint = checkpointId(sequence, DRAFTS);
+        boolean saved = snapshots != null && snapshots.save(checkpoint, sequence);
+        checkpointLengths[checkpoint] = saved ? length : 0;
+        return saved;
+    }
+
     /** Spares a copy of a sequence its first checkpoint; drafts are never rolled back. */
     public void onCopied(int sequence, int length) {
         coveredIntervals[sequence] = length / INTERVAL;
@@ -94,20 +107,22 @@ public final class RecurrentCheckpoints {
      * @return the number of positions it then holds
      */
     public int rollBack(int sequence, int position) {
+        int covered = coveredIntervals[sequence];
         discardAfter(sequence, position);
-        int length = rollbackLength(sequence, position);
-        int kind = checkpointLengths[checkpointId(sequence, ROW)] == length ? ROW : CHUNK;
+        int kind = latestKind(sequence, position);
+        int checkpoint = checkpointId(sequence, kind);
+        int length = checkpointLengths[checkpoint];
         if (snapshots != null) {
-            boolean restored =
-                    length > 0 && snapshots.restore(checkpointId(sequence, kind), sequence);
-            int kept = restored ? length : 0;
+            int kept = length > 0 && snapshots.restore(checkpoint, sequence) ? length : 0;
             abi.truncate(context, sequence, kept);
             discardAfter(sequence, kept);
+            discard(sequence, DRAFTS);
+            coveredIntervals[sequence] = kind == DRAFTS && kept > 0 ? covered : NO_INTERVAL;
             return kept;
         }
         abi.truncate(context, sequence, 0);
         if (length > 0) {
-            abi.copyAll(context, checkpointId(sequence, kind), sequence);
+            abi.copyAll(context, checkpoint, sequence);
         }
         return length;
     }
@@ -121,19 +136,25 @@ public final class RecurrentCheckpoints {
 
     /** Returns the number of positions that {@link #rollBack} would keep. */
     public int rollbackLength(int sequence, int position) {
-        for (int kind = ROW; kind <= CHUNK; kind++) {
+        int length = checkpointLengths[checkpointId(sequence, latestKind(sequence, position))];
+        return length <= position ? length : 0;
+    }
+
+    /** Returns the latest checkpoint at or before a position; the earliest kind if none is. */
+    private int latestKind(int sequence, int position) {
+        for (int kind = DRAFTS; kind < CHUNK; kind++) {
             int length = checkpointLengths[checkpointId(sequence, kind)];
             if (length > 0 && length <= position) {
-                return length;
+                return kind;
             }
         }
-        return 0;
+        return CHUNK;
     }
 
     /** Discards the checkpoints with more than this many positions. */
     public void discardAfter(int sequence, int position) {
         coveredIntervals[sequence] = NO_INTERVAL;
-        for (int kind = ROW; kind <= CHUNK; kind++) {
+        for (int kind = DRAFTS; kind <= CHUNK; kind++) {
             if (checkpointLengths[checkpointId(sequence, kind)] > position) {
                 discard(sequence, kind);
             }

@@ -127,6 +127,43 @@ class KvRollbackTest {
         }
     }
 
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("deepseekV4")
+    void draftsInPlaceLeaveNoTrace(LlamaLibrary library, Architecture architecture)
+            throws Exception {
+        int interval = RecurrentCheckpoints.INTERVAL;
+        int length = 2 * interval + 9;
+        try (Arena arena = Arena.ofConfined();
+                LlamaModel model = load(library, architecture);
+                LlamaStage stage = open(model)) {
+            BatchInput rows = new BatchInput(arena, POSITIONS, model.width());
+            feed(stage, rows, 0, 0, interval - 20);
+            feed(stage, rows, 1, 0, interval - 20);
+            assertThat(stage.draftsInPlace()).isTrue();
+            for (int position = interval - 20; position < length; position++) {
+                assertThat(stage.beginDrafts(0)).isTrue();
+                for (int draft = position; draft < position + 1 + position % 31; ) {
+                    rows.clear();
+                    rows.add(7, draft++, 0, true);
+                    rows.add(9, draft++, 0, true);
+                    stage.compute(rows);
+                }
+
+                assertThat(stage.truncate(0, position)).isEqualTo(position);
+                assertThat(feed(stage, rows, 0, position, position + 1))
+                        .as("position %d", position)
+                        .containsExactly(
+                                feed(stage, rows, 1, position, position + 1), within(0.001f));
+            }
+            assertThat(stage.truncate(0, length - 1)).as("a repair").isEqualTo(2 * interval);
+        }
+    }
+
+    static Stream<Arguments> deepseekV4() {
+        return architectures()
+                .filter(one -> ((Architecture) one.get()[1]).id().startsWith("deepseek4"));
+    }
+
     static Stream<Arguments> hybrids() {
         Set<Architecture> kinds =
                 Set.of(
