@@ -114,10 +114,7 @@ public final class DraftPipeline {
 
     /** A row also delays the other sessions, but only those whose rows share its batch. */
     private double rowNanos() {
-        double measured =
-                TimeUnit.MICROSECONDS.toNanos(route.cost().rowMicros())
-                        * route.congestion()
-                        * Math.sqrt(sessions);
+        double measured = route.rowNanos() * Math.sqrt(sessions);
         return Math.max(
                 recurrent ? 2 * measured : measured, MIN_ROW_SHARE * route.roundTripNanos());
     }

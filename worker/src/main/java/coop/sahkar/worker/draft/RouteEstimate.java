@@ -81,9 +81,16 @@ public final class RouteEstimate {
         return cost;
     }
 
-    /** How many times more a row costs than the stages have measured. */
-    double congestion() {
-        return congestion;
+    /**
+     * What a further row costs. The frames of a distant ring overlap, so there it only takes the
+     * slowest stage or link from later rows.
+     */
+    double rowNanos() {
+        int micros =
+                isDistant()
+                        ? Math.max(cost.maxComputeRowMicros(), cost.maxLinkRowMicros())
+                        : cost.rowMicros();
+        return congestion * TimeUnit.MICROSECONDS.toNanos(micros);
     }
 
     /** The time from feeding a row to receiving its token, on an idle ring. */
