@@ -62,18 +62,12 @@ final class DraftCache {
 
         /** Returns a token's probability, or an upper bound if it is not among the likeliest. */
         double probability(int token) {
-            return next.stream()
-                    .filter(candidate -> candidate.token() == token)
-                    .findFirst()
-                    .orElseGet(() ->
-                            new Candidate(
-                                    token,
-                                    next.isEmpty()
-                                            ? 1
-                                            : Math.min(
-                                                    next.getLast().probability(),
-                                                    Candidate.MIN_SHARE)))
-                    .probability();
+            for (Candidate candidate : next) {
+                if (candidate.token() == token) {
+                    return candidate.probability();
+                }
+            }
+            return next.isEmpty() ? 1 : Math.min(next.getLast().probability(), Candidate.MIN_SHARE);
         }
     }
 

@@ -97,7 +97,8 @@ public record PreparedRequest(
             throw new RejectedRequestException(outOfRange.get());
         }
         checkStops(request.getStopList());
-        Prompt tokenized = prompt(request, model, now, Ending.of(request, model));
+        Ending ending = Ending.of(request, model);
+        Prompt tokenized = prompt(request, model, now, ending);
         int[] prompt = tokenized.tokens();
         if (!tokenized.content().tiles().isEmpty() && !ticket.images()) {
             throw rejected(
@@ -128,11 +129,7 @@ public record PreparedRequest(
                 committed,
                 limit,
                 List.copyOf(request.getStopList()),
-                drafter(
-                        request,
-                        prompt,
-                        vocabulary,
-                        draftPrompt(request, now, Ending.of(request, model))),
+                drafter(request, prompt, vocabulary, draftPrompt(request, now, ending)),
                 tokenized.historyRewritten(),
                 tokenized.content());
     }
