@@ -30,6 +30,7 @@ class Homes:
 
     def __init__(self, count, mbit, round_trip_millis):
         self.mbit = multiprocessing.RawValue("d", mbit)
+        self.round_trip_millis = multiprocessing.RawValue("d", round_trip_millis)
         self.offline = multiprocessing.RawArray("b", count + 1)
         self.namespaces, devices = [], []
         server = os.open("/proc/self/ns/net", os.O_RDONLY)
@@ -40,7 +41,7 @@ class Homes:
             devices.append(create_device(home))
         call_libc("setns", server, CLONE_NEWNET)
         self.carrier = multiprocessing.get_context("fork").Process(
-            target=self.carry, args=(devices, round_trip_millis / 2000), daemon=True
+            target=self.carry, args=(devices,), daemon=True
         )
         self.carrier.start()
 
@@ -48,7 +49,7 @@ class Homes:
         """The prefix of a command that runs in a home."""
         return ["nsenter", f"--net=/proc/{os.getpid()}/fd/{self.namespaces[home]}"]
 
-    def carry(self, devices, delay):
+    def carry(self, devices):
         signal.signal(signal.SIGINT, signal.SIG_IGN)
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         parent = os.getppid()
@@ -69,6 +70,7 @@ class Homes:
                     continue
                 mbit = self.mbit.value if source else SERVER_MBIT
                 free_at[source] = max(now, free_at[source]) + len(packet) * 8e-6 / mbit
+                delay = self.round_trip_millis.value / 2000
                 heapq.heappush(
                     in_flight, (free_at[source] + delay, next(order), target, packet)
                 )

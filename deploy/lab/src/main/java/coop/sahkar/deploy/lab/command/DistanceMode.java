@@ -14,6 +14,7 @@ import coop.sahkar.deploy.lab.distance.DistanceRow;
 import coop.sahkar.deploy.lab.distance.EmulatedBench;
 import coop.sahkar.deploy.lab.distance.EmulatedRing;
 import coop.sahkar.deploy.lab.distance.Recorder;
+import coop.sahkar.deploy.lab.distance.TextKind;
 import coop.sahkar.deploy.lab.distance.WallClockBench;
 import coop.sahkar.deploy.server.demo.DemoDraftModel;
 import coop.sahkar.deploy.server.demo.DemoException;
@@ -47,8 +48,7 @@ final class DistanceMode implements BenchMode {
     @Option(
             names = "--draft-model",
             paramLabel = "FILE.gguf",
-            description =
-                    "With --model and --distance: a small draft model with the same vocabulary.")
+            description = "With --model and --distance: a small draft model, of any family.")
     private @Nullable Path draftModelFile;
 
     @Option(
@@ -56,6 +56,15 @@ final class DistanceMode implements BenchMode {
             description =
                     "Benchmark speed between homes instead: prose, code and edits at temperature 0 and 0.7, with and without drafts. Takes --model, --draft-model, --stages and --delay; --rounds is the number of prompts of each kind. With --llama-server and --rpc-server, llama.cpp's RPC runs beside it.")
     private boolean enabled;
+
+    @Option(
+            names = "--texts",
+            paramLabel = "KIND",
+            split = ",",
+            defaultValue = "prose,code,edits",
+            description =
+                    "With --distance: any of prose, code, edits, reasoning, tool_calls and hindi. Default: the first three.")
+    private List<TextKind> kinds = List.of();
 
     @Option(
             names = "--uplink",
@@ -266,6 +275,7 @@ final class DistanceMode implements BenchMode {
                         .record(
                                 options.trainedModel(),
                                 draftModel,
+                                kinds.stream().distinct().toList(),
                                 options.tokens(EMULATED_TOKENS),
                                 recording);
         steps.accept("replaying");
@@ -324,7 +334,7 @@ final class DistanceMode implements BenchMode {
                                 options.tokens(WALL_CLOCK_TOKENS)));
         steps.accept("warming up");
         bench.warmUp();
-        return bench.run(options.rounds(), link.delayMillis() > 0 && loss == 0, rpc, steps);
+        return bench.run(kinds, options.rounds(), link.delayMillis() > 0 && loss == 0, rpc, steps);
     }
 
     private static NamespaceNetwork createNetwork() throws IOException {

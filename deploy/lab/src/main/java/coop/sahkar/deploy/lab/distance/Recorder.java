@@ -53,16 +53,17 @@ public final class Recorder {
     }
 
     /**
-     * Records all texts.
+     * Records the texts of these kinds.
      *
      * @param cache a file that keeps the target model's completions for later runs; may be null
      * @throws BenchException if that file belongs to another model or length
      */
-    public Recording record(Path target, Path draft, int maxTokens, @Nullable Path cache)
+    public Recording record(
+            Path target, Path draft, List<TextKind> kinds, int maxTokens, @Nullable Path cache)
             throws IOException, StageException {
         String header =
-                "Sahkar recording of %s, %d bytes, %d tokens, Gumbel sampling"
-                        .formatted(target.getFileName(), Files.size(target), maxTokens);
+                "Sahkar recording of %s, %d bytes, %d tokens of %s"
+                        .formatted(target.getFileName(), Files.size(target), maxTokens, kinds);
         List<RecordedText> texts = new ArrayList<>();
         try (LlamaModel model = LlamaModel.load(library, target, 0);
                 GgufFile file = GgufFile.open(target)) {
@@ -70,7 +71,7 @@ public final class Recorder {
             if (cache != null && Files.exists(cache)) {
                 texts.addAll(read(cache, header));
             } else {
-                for (TextKind kind : TextKind.values()) {
+                for (TextKind kind : kinds) {
                     progress.accept("generating " + kind.label());
                     texts.addAll(
                             generate(model, ChatTemplates.of(file.metadata()), kind, maxTokens));
@@ -95,7 +96,7 @@ public final class Recorder {
         List<String> lines = Files.readAllLines(cache);
         String error =
                 cache
-                        + " is not a recording of this model with this many tokens; delete it, or name another file.";
+                        + " is not a recording of this model with these texts and this many tokens; delete it, or name another file.";
         if (lines.isEmpty() || !lines.getFirst().equals(header)) {
             throw new BenchException(error);
         }

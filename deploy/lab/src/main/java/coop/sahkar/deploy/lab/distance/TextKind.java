@@ -2,6 +2,7 @@ package coop.sahkar.deploy.lab.distance;
 
 import java.util.List;
 import java.util.Locale;
+import java.util.stream.Stream;
 
 /** The kinds of text for which drafts are measured, each with its prompts. */
 public enum TextKind {
@@ -25,7 +26,44 @@ public enum TextKind {
                     "Write a SQL schema for a library with books, members and loans.",
                     "Write a Go program that counts the words in a file.",
                     "Write a Python script that reads a CSV file and prints the mean of each column.")),
-    EDITS(edits());
+    EDITS(edits()),
+    REASONING(
+            prefixed(
+                    "Think step by step. ",
+                    "A train leaves at 9:40 and covers 210 km at 84 km/h. When does it arrive?",
+                    "Three pumps fill a tank in 8 hours. How long do five pumps take?",
+                    "Is 391 a prime number?",
+                    "A shirt costs 640 rupees after a discount of 20 percent. What did it cost before?",
+                    "In how many ways can five people sit around a table?",
+                    "All members may vote, and some farmers are members. May all farmers vote?",
+                    "Which is larger, 2 to the power of 30 or 3 to the power of 20?",
+                    "How can one measure 4 litres with jugs of 3 and 5 litres?")),
+    TOOL_CALLS(
+            prefixed(
+                    """
+                    You have these tools: get_weather(city, day), read_file(path, first_line, last_line), \
+                    send_mail(to, subject, body) and run_shell(command, folder). Reply only with calls, each as \
+                    <tool_call>{"name": ..., "arguments": {...}}</tool_call>.
+
+                    """,
+                    "Will it rain in Pune or in Nagpur on Friday?",
+                    "Show me the start of the build file and of the README.",
+                    "Tell the office that the delivery is two days late.",
+                    "Find the ten largest log files under /var/log.",
+                    "Run the tests in the server folder, and then those of the client.",
+                    "Invite the treasurer to a meeting about next year's budget.",
+                    "Compare tomorrow's weather in three cities of Kerala.",
+                    "Count the lines of Python in this repository.")),
+    HINDI(
+            List.of(
+                    "मानसून के पहले दिन पर एक छोटी कहानी लिखिए।",
+                    "सहकारी समिति कैसे काम करती है? हिंदी में समझाइए।",
+                    "अपने मित्र को नए शहर के बारे में एक पत्र लिखिए।",
+                    "मसाला चाय बनाने की विधि बताइए।",
+                    "पेड़ हमारे लिए क्यों ज़रूरी हैं?",
+                    "रेल यात्रा के एक अनुभव का वर्णन कीजिए।",
+                    "बच्चों को रोज़ किताब क्यों पढ़नी चाहिए?",
+                    "गाँव और शहर के जीवन की तुलना कीजिए।"));
 
     private static final String LETTER =
             """
@@ -55,6 +93,10 @@ public enum TextKind {
 
     TextKind(List<String> prompts) {
         this.prompts = prompts;
+    }
+
+    private static List<String> prefixed(String instruction, String... questions) {
+        return Stream.of(questions).map(instruction::concat).toList();
     }
 
     private static List<String> edits() {

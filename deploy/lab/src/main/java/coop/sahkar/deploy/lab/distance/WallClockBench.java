@@ -59,20 +59,21 @@ public final class WallClockBench implements AutoCloseable {
     }
 
     /**
-     * Measures every kind of text at every temperature.
+     * Measures these kinds of text at every temperature.
      *
      * @param prompts how many of each kind
      * @param plainIsSteady true if the network dominates, so that short plain completions suffice
      * @param rpc llama.cpp's server with remote layers, which is measured in turn; may be null
      */
     public List<DistanceRow> run(
+            List<TextKind> kinds,
             int prompts,
             boolean plainIsSteady,
             @Nullable InferenceClient rpc,
             Consumer<String> progress) {
         List<DistanceRow> rows = new ArrayList<>();
         int plainTokens = plainIsSteady ? Math.min(tokens, MAX_PLAIN_TOKENS) : tokens;
-        for (TextKind kind : TextKind.values()) {
+        for (TextKind kind : kinds) {
             for (double temperature : DistanceRow.TEMPERATURES) {
                 progress.accept("%s at temperature %s".formatted(kind.label(), temperature));
                 DistanceRow.Totals plain = new DistanceRow.Totals();
