@@ -3,7 +3,6 @@ package coop.sahkar.coordinator.accounts;
 import coop.sahkar.coordinator.accounts.AccountService.Reason;
 import coop.sahkar.coordinator.accounts.AccountService.RefusedException;
 import coop.sahkar.coordinator.state.DraftChoice;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.command.Command.ChangeDefaults;
 import coop.sahkar.coordinator.state.command.Command.ScheduleWithdrawal;
@@ -58,7 +57,9 @@ public final class ModelSettingsService extends AdminServiceBase {
 
     private ModelRecord withdraw(
             Caller caller, ModelRecord model, long now, long atMillis, boolean maySkipNotice) {
-        if (maySkipNotice && model.phase().isIncomplete() && !log.state().membersGovern()) {
+        if (maySkipNotice
+                && (model.phase().isIncomplete() || model.isDraftOnly())
+                && !log.state().membersGovern()) {
             // It has never served a request, so it has no users to notify.
             act(caller, new WithdrawModel(model.id()));
             return model.withWithdrawalAt(now);
@@ -82,8 +83,8 @@ public final class ModelSettingsService extends AdminServiceBase {
      */
     public Drafted setDraftModel(Caller caller, String name, String draft, boolean automatic) {
         ModelRecord model = resolveModel(name);
-        boolean chooses = log.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
-        String unnamed = chooses && !automatic ? DraftChoice.NONE : "";
+
+        String unnamed = DraftChoice.isSupported(log.state()) && !automatic ? DraftChoice.NONE : "";
         String draftId = draft.isEmpty() ? unnamed : resolveModel(draft).id();
         act(caller, new SetDraftModel(model.id(), draftId));
         return new Drafted(

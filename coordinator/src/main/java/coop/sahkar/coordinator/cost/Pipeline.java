@@ -7,8 +7,9 @@ import java.util.List;
  * the chunks of a prompt overlap, so that the slowest machine or link sets their pace.
  *
  * @param width the values in a row
+ * @param drafted whether a draft model or an MTP block lets several tokens share a round trip
  */
-public record Pipeline(List<Stage> stages, int width) {
+public record Pipeline(List<Stage> stages, int width, boolean drafted) {
 
     /** Serialization and the wait for a batch. */
     public static final long HOP_NANOS = 500_000;
@@ -26,12 +27,32 @@ public record Pipeline(List<Stage> stages, int width) {
 
     private static final int MIN_CHUNK_ROWS = 64;
 
+    /**
+     * With drafts, this many tokens of new prose share each link's latency. Code and GPUs do
+     * better. Their computation counts in full, so that no distant ring seems faster than a local
+     * one.
+     */
+    private static final double DRAFTED_TOKENS_PER_TRIP = 3;
+
+    /** The rows that are sent for each of those tokens, with the rejected ones. */
+    private static final double DRAFTED_ROWS_PER_TOKEN = 2;
+
     /** A stage, and the latency to the next one: 0 if the two take turns on one machine. */
     public record Stage(StageTime time, long linkMicros) {}
 
     /** Returns the time that a token takes over a link with this latency. */
-    public static double hopNanos(long micros, int width) {
-        return HOP_NANOS + (micros < LOCAL_MICROS ? 0 : 1e3 * micros + rowNanos(micros, width));
+    public static double hopNanos(long micros, int width, boolean drafted) {
+        if (micros < LOCAL_MICROS) {
+            return HOP_NANOS;
+        }
+        double row = rowNanos(micros, width);
+        double shared = latencyShare(drafted) * 1e3 * micros + DRAFTED_ROWS_PER_TOKEN * row;
+        return HOP_NANOS + Math.min(1e3 * micros + row, shared);
+    }
+
+    /** Returns the part of a link's latency that each token bears. */
+    public static double latencyShare(boolean drafted) {
+        return drafted ? 1 / DRAFTED_TOKENS_PER_TRIP : 1;
     }
 
     private static double rowNanos(long micros, int width) {
@@ -44,12 +65,12 @@ public record Pipeline(List<Stage> stages, int width) {
         return promptNanos(turn.promptTokens()) + turn.responseTokens() * tokenNanos();
     }
 
-    /** Returns the round trip of a generated token. */
+    /** Returns the time of a generated token. */
     public double tokenNanos() {
         double nanos = 0;
         for (Stage stage : stages) {
             nanos += stage.time.decode();
-            nanos += stages.size() == 1 ? 0 : hopNanos(stage.linkMicros, width);
+            nanos += stages.size() == 1 ? 0 : hopNanos(stage.linkMicros, width, drafted);
         }
         return nanos;
     }

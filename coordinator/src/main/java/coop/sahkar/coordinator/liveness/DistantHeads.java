@@ -27,11 +27,8 @@ public record DistantHeads(PoolState state, LatencyTable latencies, long nowMill
     /** Returns the hub references of the draft models that the pool lacks for such heads. */
     public List<String> missingDraftModels() {
         return state.models().values().stream()
-                .filter(model -> DraftChoice.isAutomatic(state, model))
                 .flatMap(model ->
-                        DraftChoice.toAdd(state, DraftChoice.Traits.of(model.manifest()))
-                                .filter(_ -> hasDistantHead(model))
-                                .stream())
+                        DraftChoice.toAdd(state, model).filter(_ -> hasDistantHead(model)).stream())
                 .map(DraftChoice.BuiltIn::reference)
                 .distinct()
                 .toList();

@@ -24,7 +24,7 @@ public interface OperatorTools {
 
                 @Override
                 public PublishedModel publish(
-                        String model, boolean replace, ProgressListener listener)
+                        String model, Options options, ProgressListener listener)
                         throws IOException {
                     throw new IOException(
                             "This coordinator cannot publish models itself; use 'sahkar publish'.");
@@ -44,10 +44,9 @@ public interface OperatorTools {
      * Publishes a model to the pool. Reads the whole file once; an interrupt cancels that.
      *
      * @param model one of {@link #publishableFiles}, or a model hub reference
-     * @param replace whether it takes its name from a published model
      * @throws IOException with a message for the user, if the model cannot be fetched or served
      */
-    PublishedModel publish(String model, boolean replace, ProgressListener listener)
+    PublishedModel publish(String model, Options options, ProgressListener listener)
             throws IOException, InterruptedException;
 
     /**
@@ -58,6 +57,16 @@ public interface OperatorTools {
      */
     default byte[] inspect(String model) throws IOException, InterruptedException {
         throw new IOException("This coordinator cannot read models; use 'sahkar models fit'.");
+    }
+
+    /**
+     * What a publisher can choose.
+     *
+     * @param replace whether the model takes its name from a published one
+     * @param withoutDraft whether it gets no draft model
+     */
+    record Options(boolean replace, boolean withoutDraft) {
+        static final Options DEFAULT = new Options(false, false);
     }
 
     /** Receives the progress of a publication. May be called concurrently. */

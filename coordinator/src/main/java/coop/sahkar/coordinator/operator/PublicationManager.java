@@ -70,18 +70,18 @@ public final class PublicationManager implements AutoCloseable {
      * @throws IllegalArgumentException if too many publications are in progress
      */
     public Publication start(String model) {
-        return start(model, false);
+        return start(model, OperatorTools.Options.DEFAULT);
     }
 
-    /** Like {@link #start(String)}; with {@code replace}, the model takes its name from another. */
-    public synchronized Publication start(String model, boolean replace) {
+    /** Like {@link #start(String)}, with options. */
+    public synchronized Publication start(String model, OperatorTools.Options options) {
         if (jobs.stream().filter(job -> !job.status().isFinished()).count() >= MAX_ACTIVE) {
             throw new IllegalArgumentException(
                     "%d models are being published already; wait for one of them."
                             .formatted(MAX_ACTIVE));
         }
         lastId++;
-        Job job = new Job(Integer.toString(lastId), model, replace);
+        Job job = new Job(Integer.toString(lastId), model, options);
         jobs.addFirst(job);
         Iterator<Job> oldest = jobs.descendingIterator();
         while (jobs.size() > MAX_HISTORY && oldest.hasNext()) {
@@ -119,11 +119,11 @@ public final class PublicationManager implements AutoCloseable {
     /** One publication and the thread that runs it. */
     private final class Job implements ProgressListener {
         private final Thread thread;
-        private final boolean replace;
+        private final OperatorTools.Options options;
         private Publication status;
 
-        Job(String id, String model, boolean replace) {
-            this.replace = replace;
+        Job(String id, String model, OperatorTools.Options options) {
+            this.options = options;
             status = new Publication(id, model, Step.WAITING, 0, 0, List.of(), "", "");
             thread = Thread.ofVirtual().name("publish-" + id).unstarted(this::publish);
         }
@@ -160,7 +160,7 @@ public final class PublicationManager implements AutoCloseable {
             readPermit.acquire();
             try {
                 advanceTo(Step.READING);
-                return tools.publish(status().model(), replace, this);
+                return tools.publish(status().model(), options, this);
             } finally {
                 readPermit.release();
             }

@@ -37,7 +37,9 @@ record ChainChange(ActiveShards active, ModelAllocation model, Chain next) {
         int hops = present.stages().size();
         double hopGain = costs.hopNanos(present.stages()) - costs.hopNanos(next.stages());
         boolean jitter =
-                next.stages().size() >= hops && hopGain > 0 && hopGain < hops * HOP_JITTER_NANOS;
+                next.stages().size() >= hops
+                        && hopGain > 0
+                        && hopGain < hops * costs.latencyNanos(HOP_JITTER_NANOS);
         double gain = present.cost() - next.cost() - (jitter ? hopGain : 0);
         Turn turn = costs.turn();
         Pipeline before = costs.pipeline(present.stages(), turn);

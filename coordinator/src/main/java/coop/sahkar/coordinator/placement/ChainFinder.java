@@ -107,14 +107,17 @@ final class ChainFinder {
         for (WorkerAllocation center : efficient) {
             if (centers.size() < MAX_REGIONS
                     && centers.stream()
-                            .allMatch(other -> costs.hopNanos(other, center) > REGION_NANOS)) {
+                            .allMatch(other ->
+                                    costs.hopNanos(other, center)
+                                            > costs.latencyNanos(REGION_NANOS))) {
                 centers.add(center);
                 List<WorkerAllocation> ranking =
                         sorted(
                                 shortlist,
                                 worker -> nanosPerUnit(worker, costs.hopNanos(center, worker)));
                 Predicate<WorkerAllocation> near =
-                        worker -> costs.hopNanos(center, worker) <= REGION_NANOS;
+                        worker ->
+                                costs.hopNanos(center, worker) <= costs.latencyNanos(REGION_NANOS);
                 start(ranking);
                 start(ranking.stream().sorted(Comparator.comparing(near.negate()::test)).toList());
                 start(ranking.stream().filter(near).toList());

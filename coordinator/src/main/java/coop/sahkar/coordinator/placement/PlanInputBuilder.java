@@ -119,6 +119,7 @@ final class PlanInputBuilder {
                                         new Span(0, draft.manifest().blockCount()),
                                         draftPositions,
                                         KvMode.F16),
+                draft != null || DraftChoice.toAdd(state, model).isPresent(),
                 !model.pinned(),
                 model.manifest().architecture(),
                 model.manifest().experts(),

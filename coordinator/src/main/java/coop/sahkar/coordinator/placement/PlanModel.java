@@ -23,6 +23,7 @@ import java.util.TreeSet;
  * @param demand approximate recent demand in tokens per second; at least 1
  * @param sessionPositions the maximum positions of one session
  * @param draftBytes the memory for a draft model at each head of a split chain; 0 without one
+ * @param hasDraftModel whether it has a draft model, or gets one once its workers are far apart
  * @param onDemand whether requests wait for it to load, so that shards on disk are preferred
  * @param architecture its {@code general.architecture}
  * @param experts the part of its weights that a token reads only in part
@@ -40,6 +41,7 @@ public record PlanModel(
         long demand,
         int sessionPositions,
         long draftBytes,
+        boolean hasDraftModel,
         boolean onDemand,
         String architecture,
         Experts experts,
@@ -85,6 +87,7 @@ public record PlanModel(
                 1,
                 contextTokens,
                 0,
+                false,
                 true,
                 architecture,
                 experts,
@@ -145,18 +148,29 @@ public record PlanModel(
 
     /** Returns a copy that reserves this much memory for a draft model at each head. */
     PlanModel withDraft(long bytes) {
-        return with(bytes, absence, demand, workload);
+        return with(bytes, hasDraftModel, absence, demand, workload);
+    }
+
+    /** Returns a copy that has a draft model, or has none. */
+    public PlanModel withDraftModel(boolean drafts) {
+        return with(draftBytes, drafts, absence, demand, workload);
+    }
+
+    /** True if several tokens share a round trip between distant workers. */
+    boolean isDrafted() {
+        return hasDraftModel || footprint.hasMtp(layers());
     }
 
     PlanModel withAbsence(Absence newAbsence) {
-        return with(draftBytes, newAbsence, demand, workload);
+        return with(draftBytes, hasDraftModel, newAbsence, demand, workload);
     }
 
     PlanModel unused() {
-        return with(draftBytes, absence, 1, Workload.NONE);
+        return with(draftBytes, hasDraftModel, absence, 1, Workload.NONE);
     }
 
-    private PlanModel with(long bytes, Absence newAbsence, long newDemand, Workload use) {
+    private PlanModel with(
+            long bytes, boolean drafts, Absence newAbsence, long newDemand, Workload use) {
         return new PlanModel(
                 id,
                 name,
@@ -168,6 +182,7 @@ public record PlanModel(
                 newDemand,
                 sessionPositions,
                 bytes,
+                drafts,
                 onDemand,
                 architecture,
                 experts,

@@ -92,6 +92,6 @@ final class SpanCosts {
 
     /** Returns the time that a token takes from one stage to the next, given the link's latency. */
     double hopNanos(long latencyMicros) {
-        return Pipeline.hopNanos(latencyMicros, footprint.buffers().width());
+        return Pipeline.hopNanos(latencyMicros, footprint.buffers().width(), model.isDrafted());
     }
 }

@@ -126,6 +126,11 @@ final class StageCosts {
         return from == to ? 0 : model.costs().hopNanos(micros(from, to));
     }
 
+    /** Returns what a latency adds to the time of a token. */
+    double latencyNanos(double nanos) {
+        return nanos * Pipeline.latencyShare(model.spec().isDrafted());
+    }
+
     private long micros(WorkerAllocation from, WorkerAllocation to) {
         return latencies.computeIfAbsent(
                 (long) from.index() * Integer.MAX_VALUE + to.index(),
@@ -140,7 +145,8 @@ final class StageCosts {
             long micros = micros(worker, stages.get((i + 1) % stages.size()).worker());
             timed.add(new Pipeline.Stage(of(worker).time(stages.get(i).span(), someTurn), micros));
         }
-        return new Pipeline(timed, model.spec().footprint().buffers().width());
+        return new Pipeline(
+                timed, model.spec().footprint().buffers().width(), model.spec().isDrafted());
     }
 
     /** Prices a chain. Its stages must fit. */

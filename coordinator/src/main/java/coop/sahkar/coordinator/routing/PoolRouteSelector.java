@@ -9,7 +9,7 @@ import coop.sahkar.coordinator.liveness.ShardKey;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.State;
-import coop.sahkar.coordinator.state.FeatureLevel;
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.PoolView;
@@ -310,8 +310,8 @@ public final class PoolRouteSelector implements RouteSelector {
     private static Set<Capability> required(
             RouteQuery request, AllowedWorkers allowed, SortedMap<String, WorkerPresence> holders) {
         boolean gumbel =
-                request.minPositions() == 0
-                        && allowed.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS
+                !request.isPaused()
+                        && DraftChoice.isSupported(allowed.state())
                         && RouteRequirements.tails(allowed.model(), holders)
                                 .allMatch(tail -> tail.traits().has(Capability.GUMBEL_SAMPLING));
         return gumbel

@@ -108,10 +108,15 @@ public record RouteQuery(
     }
 
     public RouteQuery withPositions(int length) {
+        return withPositions(minPositions, length);
+    }
+
+    /** Returns a copy for a paused session, which needs at least {@code least} positions. */
+    public RouteQuery withPositions(int least, int length) {
         return new RouteQuery(
                 model,
                 length,
-                minPositions,
+                least,
                 avoid,
                 prefer,
                 session,
@@ -122,19 +127,8 @@ public record RouteQuery(
                 kv);
     }
 
-    public RouteQuery withMinPositions(int length) {
-        return new RouteQuery(
-                model,
-                positions,
-                length,
-                avoid,
-                prefer,
-                session,
-                epoch,
-                cacheScope,
-                needs,
-                servedBy,
-                kv);
+    boolean isPaused() {
+        return minPositions > 0;
     }
 
     public RouteQuery withServedBy(List<String> accounts) {

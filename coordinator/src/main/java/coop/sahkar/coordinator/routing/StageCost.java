@@ -58,7 +58,7 @@ final class StageCost {
             stages.add(new Pipeline.Stage(from.time(), oneMachine ? 0 : links.micros(from, to)));
             sessions = Math.max(sessions, from.sessions());
         }
-        double micros = new Pipeline(stages, terms.width()).promptNanos(rows) / 1e3;
+        double micros = new Pipeline(stages, terms.width(), false).promptNanos(rows) / 1e3;
         return (long)
                 (micros * (1 + (double) sessions / SESSIONS_TO_DOUBLE) / TYPICAL_RESPONSE_TOKENS);
     }

@@ -43,7 +43,7 @@ public final class DraftChoice {
         }
 
         /** A family's dense models and mixtures of experts differ in a suffix: qwen3, qwen3moe. */
-        public boolean isSiblingOf(Traits target) {
+        private boolean isSiblingOf(Traits target) {
             return target.architecture.startsWith(architecture)
                     && Math.abs(target.vocabulary - vocabulary) <= MAX_PADDING;
         }
@@ -103,10 +103,20 @@ public final class DraftChoice {
                 new Traits(architecture, vocabulary, megabytes * 1_000_000, 1));
     }
 
+    /** True if the pool's feature level has automatic drafts, of any vocabulary. */
+    public static boolean isSupported(PoolState state) {
+        return state.cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
+    }
+
+    /** True if a draft model is of its target's family. */
+    public static boolean isSibling(ModelRecord draft, ModelRecord target) {
+        return Traits.of(draft.manifest()).isSiblingOf(Traits.of(target.manifest()));
+    }
+
     /** True if the pool chooses this model's draft model. */
     public static boolean isAutomatic(PoolState state, ModelRecord model) {
         return model.draftModelId().isEmpty()
-                && state.cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS
+                && isSupported(state)
                 && ModelTask.of(model.manifest()) == ModelTask.GENERATION;
     }
 
@@ -127,14 +137,16 @@ public final class DraftChoice {
         return best(usable, model -> Traits.of(model.manifest()), target);
     }
 
-    /**
-     * Returns the model that the pool would add for a target; empty if it has a suitable one, or if
-     * its members choose its models.
-     */
+    /** Returns the draft model that the pool would add for a published model. */
+    public static Optional<BuiltIn> toAdd(PoolState state, ModelRecord model) {
+        return isAutomatic(state, model)
+                ? toAdd(state, Traits.of(model.manifest()))
+                : Optional.empty();
+    }
+
+    /** Returns the model that the pool would add for a target; empty if it has a suitable one. */
     public static Optional<BuiltIn> toAdd(PoolState state, Traits target) {
-        if (state.membersGovern()
-                || state.cluster().level() < FeatureLevel.AUTOMATIC_DRAFTS
-                || published(state, target).isPresent()) {
+        if (!isSupported(state) || published(state, target).isPresent()) {
             return Optional.empty();
         }
         return best(

@@ -4,11 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.operator.Publication.Step;
 import coop.sahkar.proto.v1.LoadTestResult;
 import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -18,6 +23,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 class PublicationManagerTest {
+    private static final String UNREACHABLE = "hf.co/user/small-GGUF:Q8_0";
 
     private final FakeTools tools = new FakeTools();
     private volatile Optional<Boolean> ready = Optional.of(false);
@@ -42,9 +48,9 @@ class PublicationManagerTest {
         }
 
         @Override
-        public PublishedModel publish(String model, boolean replace, ProgressListener progress)
+        public PublishedModel publish(String model, Options options, ProgressListener progress)
                 throws IOException, InterruptedException {
-            if (model.equals("nonsense")) {
+            if (model.equals("nonsense") || model.equals(UNREACHABLE)) {
                 throw new IOException("There is no such model.");
             }
             reading.incrementAndGet();
@@ -90,6 +96,28 @@ class PublicationManagerTest {
         ready = Optional.of(true);
         awaitStep(id, Step.SERVED);
         await().until(() -> tools.offered.get() == 0);
+    }
+
+    @Test
+    void aMissingDraftModelIsTriedAgainLaterUntilItIsNoLongerMissing() {
+        ManualTime time = new ManualTime(Instant.EPOCH, 1);
+        List<String> missing = new ArrayList<>(List.of(UNREACHABLE));
+        AdoptedModels adopted = new AdoptedModels(new FakeLog(), () -> missing, time);
+
+        adopted.startDue(publications);
+        assertThat(adopted.addsAsDraft(UNREACHABLE)).isTrue();
+        awaitStep("1", Step.FAILED);
+        adopted.startDue(publications);
+        assertThat(publications.all()).hasSize(1);
+        time.advance(Duration.ofSeconds(30));
+        adopted.startDue(publications);
+        awaitStep("2", Step.FAILED);
+
+        missing.clear();
+        time.advance(Duration.ofDays(1));
+        adopted.startDue(publications);
+        assertThat(publications.all()).hasSize(2);
+        assertThat(adopted.addsAsDraft(UNREACHABLE)).isFalse();
     }
 
     @Test

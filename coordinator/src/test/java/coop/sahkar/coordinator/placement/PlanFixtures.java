@@ -35,6 +35,7 @@ final class PlanFixtures {
                 demand,
                 sessionPositions,
                 draftBytes,
+                draftBytes > 0,
                 onDemand,
                 architecture,
                 Experts.NONE,

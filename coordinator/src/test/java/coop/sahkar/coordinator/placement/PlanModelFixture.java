@@ -30,6 +30,7 @@ final class PlanModelFixture {
                 Integer.MAX_VALUE,
                 0,
                 false,
+                false,
                 "",
                 Experts.NONE,
                 PlanModel.Absence.NONE,

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
@@ -17,7 +18,12 @@ import coop.sahkar.coordinator.state.command.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.command.LoggedCommand;
 import coop.sahkar.coordinator.state.rules.Outcome;
 import coop.sahkar.coordinator.state.rules.Transition;
+import coop.sahkar.governance.AccessPolicy;
+import coop.sahkar.governance.Account;
+import coop.sahkar.governance.ApiKey;
+import coop.sahkar.governance.Role;
 import coop.sahkar.proto.Capability;
+import coop.sahkar.proto.Sha256;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Map;
@@ -128,6 +134,33 @@ class DraftChoiceTest {
     }
 
     @Test
+    void aPoolOfMembersAddsADraftModelThatOnlyAVoteCanServe() {
+        for (String name : List.of("asha", "bela", "chen")) {
+            apply(
+                    new Command.PutAccount(
+                            new Account(name, name, Role.MEMBER, AccessPolicy.MEMBER, 1)));
+            apply(
+                    new Command.AddKey(
+                            new ApiKey(name, Sha256.hexOf(name.getBytes(UTF_8)), name, "", 1, 0)));
+        }
+        apply(
+                new Command.ChangePolicy(
+                        List.of(new Command.Setting("votes.members_decide", "on")), List.of()));
+        split(30_000);
+        assertThat(heads().missingDraftModels()).hasSize(1);
+        assertThat(refusal(publication(manifest("other", 9_000, 100_000), Naming.DRAFT_ONLY)))
+                .contains("none of those needs this draft model");
+
+        publish(FOREIGN, Naming.DRAFT_ONLY);
+
+        assertThat(chosen()).contains(FOREIGN.id());
+        assertThat(refusal(publication(FOREIGN, Naming.UNIQUE))).contains("vote propose");
+        assertThat(refusal(new Command.SetPinned(FOREIGN.id(), true))).contains("only drafts");
+        apply(new Command.UseModel(FOREIGN.id(), 5, ModelUsage.NO_KEEP_ALIVE, true));
+        assertThat(record(FOREIGN).isDraftOnly()).isTrue();
+    }
+
+    @Test
     void aWithdrawnAddedModelIsNotAddedAgain() {
         split(30_000);
         publish(FOREIGN, Naming.DRAFT_ONLY);
@@ -176,7 +209,19 @@ class DraftChoiceTest {
     }
 
     private void publish(ModelManifest model, Naming naming) {
-        apply(new PublishModel(model, List.of("http://host/f"), 0, 1_800_000_000_000L, naming));
+        apply(publication(model, naming));
+    }
+
+    private static Command publication(ModelManifest model, Naming naming) {
+        return new PublishModel(model, List.of("http://host/f"), 0, 1_800_000_000_000L, naming);
+    }
+
+    private String refusal(Command command) {
+        return Objects.requireNonNull(outcome(command).refusal()).message();
+    }
+
+    private Outcome outcome(Command command) {
+        return Transition.apply(state, new LoggedCommand(new CommandId(0, ++lastId), command));
     }
 
     private ModelRecord record(ModelManifest model) {
@@ -188,8 +233,7 @@ class DraftChoiceTest {
     }
 
     private void apply(Command command) {
-        Outcome outcome =
-                Transition.apply(state, new LoggedCommand(new CommandId(0, ++lastId), command));
+        Outcome outcome = outcome(command);
         assertThat(outcome.refusal()).isNull();
         state = outcome.state();
     }

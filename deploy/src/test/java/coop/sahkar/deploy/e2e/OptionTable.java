@@ -131,6 +131,7 @@ final class OptionTable {
                     "--for-home",
                     "--join",
                     "--join-only",
+                    "--no-draft",
                     "--speed",
                     "--unset",
                     "--verbose");

@@ -97,6 +97,7 @@ public final class EntryText {
                                     ? ""
                                     : ", overriding {overrides}");
             case "publish" -> "published {subject}";
+            case "add_draft_model" -> "added {subject}, which only drafts for other models";
             case "republish" ->
                     "published {subject} again (sources: {sources_added} added, {sources_removed} removed%s)"
                             .formatted(

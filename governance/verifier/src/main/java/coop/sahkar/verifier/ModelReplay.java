@@ -84,7 +84,7 @@ final class ModelReplay {
     void apply(LogEntry action) {
         String model = action.target();
         switch (action.event()) {
-            case "publish" -> {
+            case "publish", "add_draft_model" -> {
                 add(model);
                 withdrawals.remove(model);
             }

@@ -533,7 +533,7 @@ final class AccessTestPool implements AutoCloseable {
 
         @Override
         public OperatorTools.PublishedModel publish(
-                String model, boolean replace, OperatorTools.ProgressListener listener)
+                String model, Options options, OperatorTools.ProgressListener listener)
                 throws InterruptedException {
             listener.onNotice(id + " reads " + model);
             return new SynchronousQueue<OperatorTools.PublishedModel>().take();

@@ -283,12 +283,11 @@ public final class AssignmentBuilder {
     private boolean gains(
             String workerId, AssignedShard head, ModelRecord model, ModelRecord draft) {
         WorkerPresence self = presence.get(workerId);
-        boolean sibling =
-                DraftChoice.Traits.of(draft.manifest())
-                        .isSiblingOf(DraftChoice.Traits.of(model.manifest()));
+
         return self != null
                 && !head.span().isTail(model.manifest().blockCount())
-                && (sibling || self.traits().has(Capability.DRAFT_TRANSLATION))
+                && (DraftChoice.isSibling(draft, model)
+                        || self.traits().has(Capability.DRAFT_TRANSLATION))
                 && (runsDraftModel(self, head, draft.id()) || isDistant.test(workerId, head));
     }
 

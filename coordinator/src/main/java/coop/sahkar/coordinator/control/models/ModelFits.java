@@ -280,17 +280,19 @@ public final class ModelFits implements AutoCloseable {
                         model.contextLength(),
                         contextTokens > 0 ? contextTokens : defaultContext(model));
         ModelSizes sizes = model.sizes();
+        ModelFit.Builder fit = withDraftModel(model.describe(wanted), model);
         Forecast forecast =
                 Forecast.of(
                         current.get(),
                         PlanModel.candidate(
-                                model.name(),
-                                sizes.footprint(),
-                                sizes.splitPoints(),
-                                model.oldestRelease(),
-                                model.architecture(),
-                                wanted,
-                                new Experts(model.expertShare(), model.usedExpertShare())));
+                                        model.name(),
+                                        sizes.footprint(),
+                                        sizes.splitPoints(),
+                                        model.oldestRelease(),
+                                        model.architecture(),
+                                        wanted,
+                                        new Experts(model.expertShare(), model.usedExpertShare()))
+                                .withDraftModel(!fit.getDraftModel().isEmpty()));
         int planned = Math.min(wanted, forecast.contextTokens());
         long bytes =
                 ModelSize.bytes(
@@ -304,10 +306,8 @@ public final class ModelFits implements AutoCloseable {
                         : Math.min(forecast.missingBytes(), required - capacity.lentBytes());
         Optional<String> unknown =
                 unknownArchitecture(model.architecture(), current.get().workers());
-        ModelFit.Builder fit =
-                withDraftModel(model.describe(wanted), model)
-                        .setUntested(Architecture.of(model.architecture()).isUntested())
-                        .setUnknownArchitecture(unknown.isPresent());
+        fit.setUntested(Architecture.of(model.architecture()).isUntested())
+                .setUnknownArchitecture(unknown.isPresent());
         if (forecast.turn() != null) {
             fit.setTurnPromptTokens(forecast.turn().promptTokens())
                     .setTurnResponseTokens(forecast.turn().responseTokens())

@@ -8,7 +8,6 @@ import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.DraftChoice;
-import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.NodeRecord;
@@ -112,7 +111,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
         ModelManifest manifest = validManifest(request);
         boolean alreadyPublished = log.state().models().containsKey(manifest.id());
         propose(command(request, manifest, publisher));
-        if (request.getWithoutDraft() && hasAutomaticDrafts()) {
+        if (request.getWithoutDraft() && DraftChoice.isSupported(log.state())) {
             propose(
                     actor(publisher, manifest.id())
                             .attribute(
@@ -219,13 +218,9 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
                         log.state());
     }
 
-    private boolean hasAutomaticDrafts() {
-        return log.state().cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
-    }
-
     /** A model that members have adopted replaces another exactly if their proposal says so. */
     private Naming naming(PublishRequest request, String modelId) {
-        if (request.getDraftOnly() && hasAutomaticDrafts()) {
+        if (request.getDraftOnly() && DraftChoice.isSupported(log.state())) {
             return Naming.DRAFT_ONLY;
         }
         PoolState state = log.state();

@@ -129,10 +129,7 @@ final class LayoutBuilder {
         } else if (head.getDraftModel().isEmpty()) {
             return "not_running";
         }
-        return DraftChoice.Traits.of(draft.manifest())
-                        .isSiblingOf(DraftChoice.Traits.of(model.manifest()))
-                ? ""
-                : "other_family";
+        return DraftChoice.isSibling(draft, model) ? "" : "other_family";
     }
 
     private static List<String> workers(List<Stage> chain) {

@@ -300,6 +300,10 @@ final class ActionRecorder {
         PoolState state =
                 StateChange.withGovernance(after, after.governance().withApprovedModels(approved));
         ModelRecord known = before.models().get(modelId);
+        if (known == null && before.membersGovern() && AuthorityRules.isDraftOnly(after, modelId)) {
+            // There, a publication is the effect of a vote.
+            return action(Action.ADD_DRAFT_MODEL, modelId).appendTo(state);
+        }
         if (known == null
                 || (isReplacing(after, modelId) && !isReplacing(before, modelId))
                 || (recordsAll() && !proposalId.isEmpty())) {

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.state.rules;
 
+import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
@@ -99,29 +100,11 @@ final class AuthorityRules {
     private static Optional<String> reservedForMembers(
             PoolState before, PoolState after, Command command) {
         return switch (command) {
-            case PublishModel publish -> {
-                String id = publish.manifest().id();
-                ModelRecord known = before.models().get(id);
-                if (ActionRecorder.isReplacing(after, id)
-                        && !ActionRecorder.isReplacing(before, id)) {
-                    yield when(
-                            !before.isAdoptedAsReplacement(
-                                    before.governance().approvedModels().getOrDefault(id, "")),
-                            "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --replace %s'"
-                                    .formatted(id));
-                }
-                if (known != null
-                        && known.phase()
-                                == Objects.requireNonNull(after.models().get(id)).phase()) {
-                    yield when(
-                            publish.minStages() > known.minStages(),
-                            "the members of this pool choose its models, and more stages could stop this one; publish it without a minimum of stages");
-                }
-                yield when(
-                        !before.governance().approvedModels().containsKey(id),
-                        "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --publish %s'"
-                                .formatted(id));
-            }
+            case PublishModel publish -> publication(before, after, publish);
+            case Command.SetPinned pin ->
+                    when(
+                            pin.pinned() && isDraftOnly(before, pin.modelId()),
+                            "the members of this pool choose its models, and this one only drafts for them");
             case ScheduleWithdrawal _ ->
                     Optional.of(
                             "the members of this pool choose its models; propose it with 'sahkar vote propose --withdraw MODEL', or --publish to keep it");
@@ -146,6 +129,42 @@ final class AuthorityRules {
                             NO_OPERATORS);
             default -> Optional.empty();
         };
+    }
+
+    private static Optional<String> publication(
+            PoolState before, PoolState after, PublishModel publish) {
+        String id = publish.manifest().id();
+        ModelRecord known = before.models().get(id);
+        if (ActionRecorder.isReplacing(after, id) && !ActionRecorder.isReplacing(before, id)) {
+            return when(
+                    !before.isAdoptedAsReplacement(
+                            before.governance().approvedModels().getOrDefault(id, "")),
+                    "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --replace %s'"
+                            .formatted(id));
+        }
+        if (isDraftOnly(after, id) && known == null) {
+            return when(
+                    after.models().values().stream()
+                            .flatMap(model -> DraftChoice.of(after, model).stream())
+                            .noneMatch(draft -> draft.id().equals(id)),
+                    "the members of this pool choose its models, and none of those needs this draft model");
+        }
+        if (known != null
+                && known.isDraftOnly() == isDraftOnly(after, id)
+                && known.phase() == Objects.requireNonNull(after.models().get(id)).phase()) {
+            return when(
+                    publish.minStages() > known.minStages(),
+                    "the members of this pool choose its models, and more stages could stop this one; publish it without a minimum of stages");
+        }
+        return when(
+                !before.governance().approvedModels().containsKey(id),
+                "the members of this pool choose its models; propose it with 'sahkar vote propose --reason TEXT --publish %s'"
+                        .formatted(id));
+    }
+
+    static boolean isDraftOnly(PoolState state, String modelId) {
+        ModelRecord model = state.models().get(modelId);
+        return model != null && model.isDraftOnly();
     }
 
     private static boolean isEmergencyPower(

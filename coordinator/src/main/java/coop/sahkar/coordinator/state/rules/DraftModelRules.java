@@ -30,7 +30,8 @@ final class DraftModelRules {
             return unknown(state, command.modelId());
         }
         if (!command.draftModelId().isEmpty()
-                && !(isAutomatic(state) && command.draftModelId().equals(DraftChoice.NONE))) {
+                && !(DraftChoice.isSupported(state)
+                        && command.draftModelId().equals(DraftChoice.NONE))) {
             ModelRecord draft = state.models().get(command.draftModelId());
             if (draft == null) {
                 return unknown(state, command.draftModelId());
@@ -61,10 +62,6 @@ final class DraftModelRules {
         return updated;
     }
 
-    private static boolean isAutomatic(PoolState state) {
-        return state.cluster().level() >= FeatureLevel.AUTOMATIC_DRAFTS;
-    }
-
     private static RuleResult unknown(PoolState state, String modelId) {
         return RuleResult.refuse(
                 state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
@@ -93,7 +90,8 @@ final class DraftModelRules {
         }
         long larger = Math.max(model.vocabulary(), draft.vocabulary());
         long smaller = Math.min(model.vocabulary(), draft.vocabulary());
-        if (!isAutomatic(state) && (larger - smaller) * 100 > larger * MAX_PADDING_PERCENT) {
+        if (!DraftChoice.isSupported(state)
+                && (larger - smaller) * 100 > larger * MAX_PADDING_PERCENT) {
             return Optional.of(
                     "%s has %s tokens and %s has %s: a draft model must have the same ones, so take a small model of the same family"
                             .formatted(

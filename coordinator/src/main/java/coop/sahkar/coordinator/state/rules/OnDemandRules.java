@@ -22,12 +22,14 @@ final class OnDemandRules {
                 state,
                 command.modelId(),
                 model ->
-                        model.withUsage(
-                                model.usage()
-                                        .after(
-                                                command.atMillis(),
-                                                command.keepAliveMillis(),
-                                                command.waiting())));
+                        model.isDraftOnly()
+                                ? model
+                                : model.withUsage(
+                                        model.usage()
+                                                .after(
+                                                        command.atMillis(),
+                                                        command.keepAliveMillis(),
+                                                        command.waiting())));
     }
 
     static RuleResult update(PoolState state, String modelId, UnaryOperator<ModelRecord> change) {

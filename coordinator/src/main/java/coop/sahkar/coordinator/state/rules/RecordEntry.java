@@ -49,6 +49,7 @@ final class RecordEntry {
         REMOVE_MODEL,
         MOVE_NAME,
         DRAFT_MODEL,
+        ADD_DRAFT_MODEL,
         CONTEXT_LENGTH,
         PINNED,
         DEFAULTS,

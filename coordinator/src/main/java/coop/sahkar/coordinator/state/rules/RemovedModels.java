@@ -28,7 +28,7 @@ public final class RemovedModels {
         JsonNode fields = JSON.readTree(entry);
         String modelId = fields.path("subject").asString("");
         switch (fields.path("action").asString("")) {
-            case "publish", "cancel_withdrawal" ->
+            case "publish", "add_draft_model", "cancel_withdrawal" ->
                     List.of(removed, scheduled, restored).forEach(ids -> ids.remove(modelId));
             case "withdraw" -> {
                 scheduled.add(modelId);

@@ -5,7 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanWorker;
+import coop.sahkar.coordinator.state.CoordinatorRecord;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.command.Command;
+import coop.sahkar.model.capacity.Candidate;
+import coop.sahkar.model.capacity.WellKnownModels;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.v1.ModelFit;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -23,9 +28,10 @@ class ModelFitsTest {
     private final ManualTime time = new ManualTime(Instant.EPOCH, 1);
     private final List<PlanWorker> workers = new ArrayList<>();
     private final PoolStatus.Builder status = PoolStatus.newBuilder();
+    private final FakeLog log = new FakeLog();
     private final ModelFits fits =
             new ModelFits(
-                    new FakeLog(),
+                    log,
                     () ->
                             Optional.of(
                                     new PlanInput(
@@ -80,6 +86,26 @@ class ModelFitsTest {
         assertThat(after.getContextTokens()).isEqualTo(before.getWantedContext());
         assertThat(after.getMissingBytes()).isZero();
         assertThat(after.getDownloadSeconds()).isBetween(600.0, 1_200.0);
+    }
+
+    @Test
+    void draftsRaiseTheSpeedBetweenHomesOnly() {
+        Candidate model = WellKnownModels.find("gpt-oss-120b").orElseThrow();
+        join(1);
+        double plainHomes = fits.fit(model, 0).join().getTokensPerSecond();
+        join(7);
+        double plainLan = fits.fit(model, 0).join().getTokensPerSecond();
+
+        log.propose(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord("c1", "c1:1", FeatureLevel.SUPPORTED, "k1")));
+        log.propose(new Command.RaiseLevel(FeatureLevel.SUPPORTED));
+
+        assertThat(fits.fit(model, 0).join().getTokensPerSecond()).isEqualTo(plainLan);
+        workers.subList(1, workers.size()).clear();
+        ModelFit drafted = fits.fit(model, 0).join();
+        assertThat(drafted.getAddedDraftLicence()).isEqualTo("apache-2.0");
+        assertThat(drafted.getTokensPerSecond()).isBetween(1.2 * plainHomes, plainLan);
     }
 
     @Test

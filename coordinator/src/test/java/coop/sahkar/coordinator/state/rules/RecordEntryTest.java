@@ -271,6 +271,24 @@ class RecordEntryTest {
         act(new Command.SetLockdown(Moderation.Lockdown.NONE));
         now += Duration.ofDays(91).toMillis();
         apply(new Command.ExpireGuests(now));
+        draftModelWithoutAVote();
+    }
+
+    private void draftModelWithoutAVote() {
+        apply(
+                new Command.AnnounceCoordinator(
+                        new CoordinatorRecord(
+                                "c1", "c1.test:1", FeatureLevel.AUTOMATIC_DRAFTS, "")));
+        apply(new Command.RaiseLevel(FeatureLevel.AUTOMATIC_DRAFTS));
+        ModelManifest large =
+                ManifestReader.read(Fixtures.manifest("large", 4, 20_000_000).toByteArray());
+        ModelManifest small =
+                ManifestReader.read(Fixtures.manifest("small", 4, 400_000).toByteArray());
+        publish(large, "sahkar://home.test:1", 0, Naming.UNIQUE);
+        act(
+                new Command.ChangePolicy(
+                        List.of(new Command.Setting("votes.members_decide", "on")), List.of()));
+        publish(small, "sahkar://home.test:1", 0, Naming.DRAFT_ONLY);
     }
 
     private void accounts() {

@@ -34,7 +34,16 @@ class MemoryEstimateTest {
     }
 
     private String describe() {
-        return MemoryEstimate.describe(fit.build(), pool.build());
+        return MemoryEstimate.describe(fit.build(), pool.build(), false);
+    }
+
+    @Test
+    void aDraftModelIsNamedUnlessItIsDeclined() {
+        fit.setDraftModel("small").setAddedDraftBytes(1 << 28).setAddedDraftLicence("apache-2.0");
+
+        assertThat(describe()).contains("downloads small (256", "licence apache-2.0");
+        assertThat(MemoryEstimate.describe(fit.build(), pool.build(), true))
+                .doesNotContain("draft");
     }
 
     @Test

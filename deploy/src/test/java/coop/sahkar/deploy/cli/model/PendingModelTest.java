@@ -2,11 +2,26 @@ package coop.sahkar.deploy.cli.model;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
+import java.nio.file.Path;
 import java.util.Map;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class PendingModelTest {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aLaterStartKnowsWhetherADraftModelWasDeclined(boolean withoutDraft, @TempDir Path data)
+            throws IOException {
+        PendingModel model = new PendingModel("/models/my model.gguf", 1, withoutDraft);
+
+        model.write(data);
+
+        assertThat(PendingModel.read(data)).contains(model);
+    }
+
     @ParameterizedTest
     @CsvSource({
         "hf.co/user/Big-7B-GGUF:Q8_0, true",
@@ -19,7 +34,7 @@ class PendingModelTest {
         "small, false"
     })
     void aModelIsFoundByTheNamesThatItsOwnerWouldType(String typed, boolean found) {
-        assertThat(new PendingModel("hf.co/user/Big-7B-GGUF:Q8_0", 0).resembles(typed))
+        assertThat(new PendingModel("hf.co/user/Big-7B-GGUF:Q8_0", 0, false).resembles(typed))
                 .isEqualTo(found);
     }
 

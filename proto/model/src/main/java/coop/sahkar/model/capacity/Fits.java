@@ -45,6 +45,9 @@ public final class Fits {
         fields.put(
                 "estimated_tokens_per_second",
                 Math.round(fit.getTokensPerSecond() * 1_000) / 1_000.0);
+        fields.put("draft_model", fit.getDraftModel());
+        fields.put("added_draft_bytes", fit.getAddedDraftBytes());
+        fields.put("added_draft_licence", fit.getAddedDraftLicence());
         fields.put("first_turn_tokens", fit.getFirstTurnTokens());
         fields.put("first_turn_seconds", (long) Math.ceil(fit.getFirstTurnSeconds()));
         fields.put("turn_prompt_tokens", fit.getTurnPromptTokens());

@@ -185,11 +185,13 @@ public final class MachineRoutes implements AutoCloseable {
             throw new InvalidRequestException(
                     "model", "model must be a file on this machine, or hf.co/USER/REPO:Q4_K_M.");
         }
-        boolean replace = request.body().flag("replace");
+        var options =
+                new OperatorTools.Options(
+                        request.body().flag("replace"), request.body().flag("without_draft"));
         return serveAt(
                 ownerOfFile(request, model),
                 request,
-                _ -> Json.response(200, json(publications.start(model, replace))));
+                _ -> Json.response(200, json(publications.start(model, options))));
     }
 
     private HttpResponse stop(AdminRequest request) {

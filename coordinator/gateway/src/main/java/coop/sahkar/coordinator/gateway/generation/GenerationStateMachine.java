@@ -585,8 +585,9 @@ public final class GenerationStateMachine {
         return last == null
                 ? query
                 : query.withNeeds(last.required())
-                        .withPositions(last.maxPositions())
-                        .withMinPositions(Math.min(sessionTokens() + 1, last.maxPositions()));
+                        .withPositions(
+                                Math.min(sessionTokens() + 1, last.maxPositions()),
+                                last.maxPositions());
     }
 
     /**

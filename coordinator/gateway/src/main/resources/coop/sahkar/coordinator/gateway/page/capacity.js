@@ -34,6 +34,9 @@ import { useAction, useFetch } from "./requests.js";
  * @property {number} download_seconds
  * @property {boolean} has_spare
  * @property {number} estimated_tokens_per_second
+ * @property {string} draft_model
+ * @property {number} added_draft_bytes
+ * @property {string} added_draft_licence
  * @property {number} hours_per_week
  */
 
@@ -92,6 +95,16 @@ function speed(fit) {
     h("small", {}, t("downloadTime", { time: formatEstimate(fit.download_seconds) })),
     fit.added_donors > 0 &&
       h("small", {}, t("withAddedMachines", { count: formatMachineCount(fit.added_donors) })),
+    fit.added_draft_bytes > 0 &&
+      h(
+        "small",
+        {},
+        t("addsDraftModel", {
+          model: bidiIsolate(fit.draft_model),
+          size: formatBytes(fit.added_draft_bytes),
+          licence: bidiIsolate(fit.added_draft_licence),
+        }),
+      ),
   ];
 }
 

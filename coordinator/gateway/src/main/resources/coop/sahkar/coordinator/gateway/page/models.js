@@ -117,7 +117,11 @@ function Publishing({ models }) {
   const publish = async (/** @type {any} */ event) => {
     event.preventDefault();
     const form = event.target;
-    const request = { model: form.elements.model.value, replace: form.elements.replace.checked };
+    const request = {
+      model: form.elements.model.value,
+      replace: form.elements.replace.checked,
+      without_draft: form.elements.withoutDraft.checked,
+    };
     if (await action.run(() => sendJson("POST", "v1/publications", request))) {
       form.reset();
       response.reload();
@@ -157,6 +161,12 @@ function Publishing({ models }) {
         { class: "tick" },
         h("input", { type: "checkbox", name: "replace" }),
         t("publishReplace"),
+      ),
+      h(
+        "label",
+        { class: "tick" },
+        h("input", { type: "checkbox", name: "withoutDraft" }),
+        t("publishWithoutDraft"),
       ),
       h("button", { class: "primary", disabled: action.busy }, t("publishSubmit")),
     ),

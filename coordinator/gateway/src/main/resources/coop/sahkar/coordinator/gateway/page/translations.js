@@ -411,6 +411,10 @@ export const TEXTS = {
   firstTurn: ["{time} for a first turn of {count} tokens", "{count} टोकन के पहले संदेश में {time}"],
   downloadTime: ["{time} to download", "डाउनलोड में {time}"],
   withAddedMachines: ["after adding {count} like these", "ऐसी {count} और जुड़ने पर"],
+  addsDraftModel: [
+    "between distant machines, adds the draft model {model} ({size}, {licence})",
+    "मशीनें दूर हों तो ड्राफ़्ट मॉडल {model} ({size}, {licence}) जुड़ेगा",
+  ],
   noLicence: ["no licence stated", "लाइसेंस नहीं बताया गया"],
   estimatedSpeed: ["Estimated speed", "अनुमानित गति"],
   aboutTokensPerSecond: ["about {speed} tokens/s", "लगभग {speed} टोकन/सेकंड"],
@@ -1270,6 +1274,10 @@ export const TEXTS = {
     "The request defaults of {subject} were set to: {value}",
     "{subject} के अनुरोधों के डिफ़ॉल्ट मान अब ये हैं: {value}",
   ],
+  action_add_draft_model: [
+    "The model {subject} was added. It only drafts for other models.",
+    "मॉडल {subject} जोड़ा गया। यह सिर्फ़ दूसरे मॉडलों के लिए ड्राफ़्ट बनाता है।",
+  ],
   action_draft_model: [
     "The draft model of {subject} was set to: {value}",
     "{subject} का ड्राफ़्ट मॉडल अब यह है: {value}",
@@ -1575,6 +1583,7 @@ export const TEXTS = {
   block: ["Block", "रोक लगाएँ"],
   unblock: ["Unblock", "रोक हटाएँ"],
   signupNetwork: ["A guest’s sign-up network", "वह नेटवर्क जिससे अतिथि ने खाता बनाया"],
+  publishWithoutDraft: ["Use no draft model", "ड्राफ़्ट मॉडल का इस्तेमाल न करें"],
   publishReplace: ["Replace the model of the same name", "इसी नाम के मॉडल की जगह लें"],
   youGave: ["What you gave", "आपका योगदान"],
   lentNow: ["Memory lent now", "अभी दी जा रही मेमोरी"],

@@ -365,9 +365,11 @@ public final class StatusReport {
 
     /** Returns the state of a model that is not ready, but will be when it is asked for. */
     public static Optional<String> pendingState(ModelCoverage model) {
+        if (model.getDraftOnly()) {
+            return Optional.of("drafts only");
+        }
         return switch (model.getState()) {
-            case MODEL_STATE_ON_DEMAND ->
-                    Optional.of(model.getDraftOnly() ? "drafts only" : "on demand");
+            case MODEL_STATE_ON_DEMAND -> Optional.of("on demand");
             case MODEL_STATE_LOADING -> Optional.of("loading");
             default -> Optional.empty();
         };

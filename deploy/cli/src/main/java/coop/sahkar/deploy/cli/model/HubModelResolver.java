@@ -58,7 +58,7 @@ public final class HubModelResolver {
                         "Workers need this machine to fetch %s; run 'sahkar publish %s' first."
                                 .formatted(modelName, modelName));
             }
-            MemoryEstimate.report(origin, name, pool, note);
+            MemoryEstimate.report(origin, name, false, pool, note);
             String id = existing.isPresent() ? existing.get().id() : publish(origin, pool, note);
             ModelReadiness.awaitServed(pool.addresses(), pool.publisherTransport(), id, false);
             return id;

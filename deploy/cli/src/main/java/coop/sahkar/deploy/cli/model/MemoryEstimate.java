@@ -44,10 +44,15 @@ public final class MemoryEstimate {
     /**
      * Asks the pool's planner about an opened model, and reports the result; see {@link #inspect}.
      */
-    static void report(ModelOrigin origin, String name, PoolOptions pool, Consumer<String> note) {
+    static void report(
+            ModelOrigin origin,
+            String name,
+            boolean withoutDraft,
+            PoolOptions pool,
+            Consumer<String> note) {
         GgufManifest manifest = inspect(origin, name);
         FitClient client = FitClient.ofPublisher(pool, note);
-        note.accept(describe(client.fit(manifest, 0), client.status()));
+        note.accept(describe(client.fit(manifest, 0), client.status(), withoutDraft));
     }
 
     /**
@@ -55,14 +60,14 @@ public final class MemoryEstimate {
      *
      * @throws CommandFailure if no online worker knows its architecture
      */
-    public static String describe(ModelFit fit, PoolStatus pool) {
+    public static String describe(ModelFit fit, PoolStatus pool, boolean withoutDraft) {
         if (fit.getUnknownArchitecture()) {
             throw new CommandFailure(
                     ExitCode.FAILED, fit.getShortfall() + " Then publish the model again.");
         }
         return (fit.getUntested() ? FitTable.untested(fit) + " " : "")
                 + memory(fit, pool)
-                + FitTable.draftModel(fit);
+                + (withoutDraft ? "" : FitTable.draftModel(fit));
     }
 
     /** A pinned model of the same name is replaced, so its memory counts as free. */

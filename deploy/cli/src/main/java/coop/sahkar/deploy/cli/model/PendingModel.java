@@ -18,17 +18,21 @@ import java.util.regex.Pattern;
  *
  * @param reference what {@code sahkar publish} takes
  * @param failures how often adding it has failed
+ * @param withoutDraft whether it is to get no draft model
  */
-public record PendingModel(String reference, int failures) {
+public record PendingModel(String reference, int failures, boolean withoutDraft) {
     private static final String FILE = "pending-model";
-    private static final Pattern FORMAT = Pattern.compile("(\\d) (.+)", Pattern.DOTALL);
+    private static final Pattern FORMAT = Pattern.compile("(\\d)(,no-draft)? (.+)", Pattern.DOTALL);
 
     public static Optional<PendingModel> read(Path data) throws IOException {
         try {
             Matcher saved = FORMAT.matcher(TextFile.read(data.resolve(FILE)));
             return saved.matches()
                     ? Optional.of(
-                            new PendingModel(saved.group(2), Integer.parseInt(saved.group(1))))
+                            new PendingModel(
+                                    saved.group(3),
+                                    Integer.parseInt(saved.group(1)),
+                                    saved.group(2) != null))
                     : Optional.empty();
         } catch (NoSuchFileException _) {
             return Optional.empty();
@@ -36,7 +40,8 @@ public record PendingModel(String reference, int failures) {
     }
 
     public void write(Path data) throws IOException {
-        AtomicFiles.writeString(data.resolve(FILE), failures + " " + reference);
+        AtomicFiles.writeString(
+                data.resolve(FILE), failures + (withoutDraft ? ",no-draft " : " ") + reference);
     }
 
     public static void delete(Path data) throws IOException {

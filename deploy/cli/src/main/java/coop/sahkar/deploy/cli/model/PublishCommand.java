@@ -199,7 +199,7 @@ public final class PublishCommand extends Subcommand {
                                     modelReference, sidecars, System.getenv(), this::note));
             InferenceClient client = lifetime.add(pool.client());
             client.models(); // Fails fast if no coordinator is reachable.
-            MemoryEstimate.report(origin, name, pool, this::note);
+            MemoryEstimate.report(origin, name, withoutDraft, pool, this::note);
             boolean serve = stay || needsServing(origin);
             List<String> hintsWithoutRelay = new ArrayList<>();
             if (serve) {
@@ -328,10 +328,7 @@ public final class PublishCommand extends Subcommand {
         return PublishOptions.local(coordinators(), Time.system())
                 .withName(name)
                 .withReplace(replace)
-                .withDrafting(
-                        withoutDraft
-                                ? PublishOptions.Drafting.WITHOUT_DRAFT
-                                : PublishOptions.Drafting.UNCHANGED)
+                .withDrafting(PublishOptions.Drafting.declined(withoutDraft))
                 .withDropped(withoutTemplate, sidecars.omitsProjector())
                 .withChatTemplate(chatTemplate)
                 .withMinStages(minStages == null ? PublishOptions.KEEP_MIN_STAGES : minStages)

@@ -155,7 +155,7 @@ final class LocalOperatorTools implements OperatorTools {
     }
 
     @Override
-    public PublishedModel publish(String model, boolean replace, ProgressListener listener)
+    public PublishedModel publish(String model, Options asked, ProgressListener listener)
             throws IOException, InterruptedException {
         Optional<Path> file = publishableFile(model);
         boolean draftOnly =
@@ -168,16 +168,17 @@ final class LocalOperatorTools implements OperatorTools {
             listener.onNotice(
                     draftOnly
                             ? "The pool adds it as a draft model, for a model whose workers are far apart."
-                            : describeMemoryNeeded(origin));
+                            : describeMemoryNeeded(origin, asked));
             PublishOptions options =
                     PublishOptions.local(
                                     List.of(address.listen().forLocalClient().toString()),
                                     coordinator.time())
-                            .withReplace(replace || isAdoptedAsReplacement(model))
+                            .withReplace(asked.replace() || isAdoptedAsReplacement(model))
                             .withDrafting(
                                     draftOnly
                                             ? PublishOptions.Drafting.DRAFT_ONLY
-                                            : PublishOptions.Drafting.UNCHANGED)
+                                            : PublishOptions.Drafting.declined(
+                                                    asked.withoutDraft()))
                             .withSources(List.of(), origin.requiresServing())
                             .withBind(
                                     new InetSocketAddress(address.listen().host(), 0),
@@ -231,7 +232,7 @@ final class LocalOperatorTools implements OperatorTools {
         return ManifestCodec.encode(MemoryEstimate.inspect(origin, "")).toByteArray();
     }
 
-    private String describeMemoryNeeded(ModelOrigin origin)
+    private String describeMemoryNeeded(ModelOrigin origin, Options asked)
             throws IOException, InterruptedException {
         try {
             Candidate model =
@@ -242,7 +243,8 @@ final class LocalOperatorTools implements OperatorTools {
                             .fit(model)
                             .exceptionally(_ -> new PoolCapacity(status).compareMemory(model))
                             .get(),
-                    status);
+                    status,
+                    asked.withoutDraft());
         } catch (CommandFailure | IllegalArgumentException | ExecutionException e) {
             origin.close();
             throw new IOException(e.getMessage(), e);

@@ -107,6 +107,13 @@ public final class HomeCommand extends Subcommand {
                     "A GGUF file or a hub's model to add, as for 'sahkar publish'. It replaces a model of the same name. A file is not copied, so keep it where it is.")
     private String model = "";
 
+    @Option(
+            names = "--no-draft",
+            description =
+                    "Use no draft model for MODEL. Default: between distant workers, the pool chooses one, and downloads one if it has none."
+                            + SavedOptions.NOT_REMEMBERED)
+    private boolean withoutDraft;
+
     @Remembered(in = Store.STATE, reset = "off")
     @Option(
             names = "--public",
@@ -208,10 +215,7 @@ public final class HomeCommand extends Subcommand {
                                     founder,
                                     coordinatorOptions(saved),
                                     this::print));
-            PendingPublisher pending =
-                    lifetime.add(
-                            new PendingPublisher(
-                                    data.path(""), model, commonOptions(), this::print));
+            PendingPublisher pending = lifetime.add(newPublisher());
             start(pool, founder, settings, previous);
             List<String> secrets = founder.signUp(accountName());
             if (!settings.prepared() && founder.applyHomeDefaults()) {
@@ -279,6 +283,11 @@ public final class HomeCommand extends Subcommand {
             }
             throw e;
         }
+    }
+
+    private PendingPublisher newPublisher() throws IOException {
+        return new PendingPublisher(
+                data.path(""), model, withoutDraft, commonOptions(), this::print);
     }
 
     private WorkerWatchdog newWorker(SavedOptions saved) {
@@ -386,12 +395,7 @@ public final class HomeCommand extends Subcommand {
                     ExitCode.USAGE,
                     "--account takes up to 64 letters, digits and the signs . _ @ -.");
         }
-        if (ModelLocator.isMissingFile(model, System.getenv())) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "There is no file %s; check its path, or give a name such as hf.co/USER/REPO."
-                            .formatted(model));
-        }
+        validateModel();
         return new HomeSettings(
                 address,
                 address == null ? TunnelMode.OFF : mode,
@@ -402,6 +406,20 @@ public final class HomeCommand extends Subcommand {
                 lend || (saved.lends() && !noWorker),
                 Objects.requireNonNullElse(ollama, saved.ollama()),
                 publishFrom == null ? saved.publishFrom() : parseFolder(publishFrom));
+    }
+
+    private void validateModel() {
+        if (withoutDraft && model.isEmpty()) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--no-draft needs a MODEL; for a published one, run 'sahkar models draft NAME --none'.");
+        }
+        if (ModelLocator.isMissingFile(model, System.getenv())) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "There is no file %s; check its path, or give a name such as hf.co/USER/REPO."
+                            .formatted(model));
+        }
     }
 
     private static String parseFolder(String text) {

@@ -27,7 +27,12 @@ final class PendingPublisher implements AutoCloseable {
     private volatile @Nullable ChildCommand process;
 
     /** Takes the model from the command line, or if that is empty, the one that is left over. */
-    PendingPublisher(Path data, String asked, List<String> commonOptions, Consumer<String> output)
+    PendingPublisher(
+            Path data,
+            String asked,
+            boolean withoutDraft,
+            List<String> commonOptions,
+            Consumer<String> output)
             throws IOException {
         this.data = data;
         this.commonOptions = commonOptions;
@@ -40,7 +45,7 @@ final class PendingPublisher implements AutoCloseable {
                         "%s was not added completely; 'sahkar publish' resumes it."
                                 .formatted(model.reference()));
             }
-            model = new PendingModel(absolute, 0);
+            model = new PendingModel(absolute, 0, withoutDraft);
             model.write(data);
         } else if (model != null) {
             output.accept(
@@ -68,7 +73,9 @@ final class PendingPublisher implements AutoCloseable {
                 new ChildCommand(
                         List.of("publish", "--replace"),
                         commonOptions,
-                        List.of("--", reference),
+                        model.withoutDraft()
+                                ? List.of("--no-draft", "--", reference)
+                                : List.of("--", reference),
                         Redirect.DISCARD);
     }
 
@@ -105,7 +112,7 @@ final class PendingPublisher implements AutoCloseable {
                                     again ? "; the next start tries again" : ""));
         }
         if (again) {
-            model = new PendingModel(model.reference(), model.failures() + 1);
+            model = new PendingModel(model.reference(), model.failures() + 1, model.withoutDraft());
             model.write(data);
         } else {
             model = null;

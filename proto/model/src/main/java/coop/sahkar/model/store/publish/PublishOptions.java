@@ -51,7 +51,11 @@ public record PublishOptions(
         UNCHANGED,
         WITHOUT_DRAFT,
         /** It only drafts for other models. */
-        DRAFT_ONLY
+        DRAFT_ONLY;
+
+        public static Drafting declined(boolean withoutDraft) {
+            return withoutDraft ? WITHOUT_DRAFT : UNCHANGED;
+        }
     }
 
     public PublishOptions {
