@@ -82,6 +82,16 @@ function formatEstimate(seconds) {
 }
 
 /** @param {Fit} fit */
+function addedDraftModel(fit) {
+  const details = `${formatBytes(fit.added_draft_bytes)}, ${bidiIsolate(fit.added_draft_licence)}`;
+  return [
+    h("small", {}, t("addsDraftModel")),
+    h("small", {}, h("bdi", {}, fit.draft_model)),
+    h("small", {}, details),
+  ];
+}
+
+/** @param {Fit} fit */
 function speed(fit) {
   if (fit.first_turn_tokens === 0) {
     return "–";
@@ -95,16 +105,7 @@ function speed(fit) {
     h("small", {}, t("downloadTime", { time: formatEstimate(fit.download_seconds) })),
     fit.added_donors > 0 &&
       h("small", {}, t("withAddedMachines", { count: formatMachineCount(fit.added_donors) })),
-    fit.added_draft_bytes > 0 &&
-      h(
-        "small",
-        {},
-        t("addsDraftModel", {
-          model: bidiIsolate(fit.draft_model),
-          size: formatBytes(fit.added_draft_bytes),
-          licence: bidiIsolate(fit.added_draft_licence),
-        }),
-      ),
+    ...(fit.added_draft_bytes > 0 ? addedDraftModel(fit) : []),
   ];
 }
 

@@ -411,10 +411,7 @@ export const TEXTS = {
   firstTurn: ["{time} for a first turn of {count} tokens", "{count} टोकन के पहले संदेश में {time}"],
   downloadTime: ["{time} to download", "डाउनलोड में {time}"],
   withAddedMachines: ["after adding {count} like these", "ऐसी {count} और जुड़ने पर"],
-  addsDraftModel: [
-    "between distant machines, adds the draft model {model} ({size}, {licence})",
-    "मशीनें दूर हों तो ड्राफ़्ट मॉडल {model} ({size}, {licence}) जुड़ेगा",
-  ],
+  addsDraftModel: ["between homes, adds a draft model:", "दूर के घरों के लिए ड्राफ़्ट मॉडल:"],
   noLicence: ["no licence stated", "लाइसेंस नहीं बताया गया"],
   estimatedSpeed: ["Estimated speed", "अनुमानित गति"],
   aboutTokensPerSecond: ["about {speed} tokens/s", "लगभग {speed} टोकन/सेकंड"],
