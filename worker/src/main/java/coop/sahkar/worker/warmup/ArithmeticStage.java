@@ -88,7 +88,7 @@ public class ArithmeticStage implements Stage {
         this.shape = shape;
         this.recurrent = recurrent;
         this.lastBatchStart = new int[shape.maxSequences()];
- this.draftStart = new int[shape.maxSequences()];
+        this.draftStart = new int[shape.maxSequences()];
         for (int i = 0; i < shape.maxSequences(); i++) {
             kv.add(new ArrayList<>());
         }

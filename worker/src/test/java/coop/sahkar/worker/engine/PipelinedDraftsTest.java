@@ -209,9 +209,9 @@ class PipelinedDraftsTest {
         RingSimulation ring = ring(seed, seed % 4 == 3);
         ring.separateCaches = seed % 8 == 7;
         ring.with(
-                                route,
-                                sessions * positions + random.nextInt(30),
-                                sessions + 1 + random.nextInt(20));
+                route,
+                sessions * positions + random.nextInt(30),
+                sessions + 1 + random.nextInt(20));
         int faultOneIn = 5 + random.nextInt(60);
         ring.unreliable =
                 message ->

@@ -23,7 +23,7 @@ public final class RecurrentCheckpoints {
     static final int INTERVAL = 64;
 
     private static final int NO_INTERVAL = -1;
-    
+
     /** The kinds of checkpoint, latest first. A snapshot before drafts has its sequence's id. */
     private static final int DRAFTS = 0;
 
