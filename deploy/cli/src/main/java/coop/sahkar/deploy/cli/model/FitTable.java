@@ -94,7 +94,7 @@ final class FitTable {
     /** Names the draft model in one sentence, with a space before it; empty if there is none. */
     static String draftModel(ModelFit fit) {
         if (fit.getAddedDraftBytes() > 0) {
-            return " If its workers are far apart, the pool downloads %s (%s, licence %s) as its draft model, which multiplies the speed; --no-draft or 'sahkar models draft %s --none' declines."
+            return " If its workers are far apart, the pool downloads %s (%s, licence %s) as its draft model, which multiplies the speed; 'sahkar publish --no-draft' or 'sahkar models draft %s --none' declines."
                     .formatted(
                             fit.getDraftModel(),
                             ByteSizes.format(fit.getAddedDraftBytes()),
