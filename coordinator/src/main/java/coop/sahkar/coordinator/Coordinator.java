@@ -364,7 +364,7 @@ public final class Coordinator implements GatewayPool, AutoCloseable {
                 fits,
                 liveness,
                 this::coordinators,
-                adoptedModels::proposalFor,
+                adoptedModels,
                 unixMillis);
     }
 

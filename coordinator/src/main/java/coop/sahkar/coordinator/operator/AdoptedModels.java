@@ -31,7 +31,7 @@ public final class AdoptedModels {
     private final Supplier<List<String>> missingDrafts;
     private final Time time;
 
-    /** Both by the proposal's subject. */
+    /** Both by the proposal's subject, or the draft model's reference. */
     private final Map<String, String> modelIds = new TreeMap<>();
 
     private final Map<String, Attempt> attempts = new TreeMap<>();
@@ -94,7 +94,13 @@ public final class AdoptedModels {
     /** Notes the id of a model that this coordinator has read. */
     public synchronized void onRead(String reference, String modelId) {
         modelIds.put(reference, modelId);
-        modelIds.keySet().retainAll(approved().keySet());
+        modelIds.keySet().removeIf(read -> !approved().containsKey(read) && !addsAsDraft(read));
+    }
+
+    /** True if this coordinator has read the model in order to add it as a draft model. */
+    public synchronized boolean hasReadAsDraft(String modelId) {
+        return modelIds.entrySet().stream()
+                .anyMatch(read -> read.getValue().equals(modelId) && addsAsDraft(read.getKey()));
     }
 
     /** Returns the id of the proposal whose subject turned out to be this model. */

@@ -106,6 +106,11 @@ class PublicationManagerTest {
 
         adopted.startDue(publications);
         assertThat(adopted.addsAsDraft(UNREACHABLE)).isTrue();
+        adopted.onRead(UNREACHABLE, "chosen@1");
+        adopted.onRead("hf.co/other/model", "other@2");
+        assertThat(List.of("chosen@1", "other@2"))
+                .filteredOn(adopted::hasReadAsDraft)
+                .containsExactly("chosen@1");
         awaitStep("1", Step.FAILED);
         adopted.startDue(publications);
         assertThat(publications.all()).hasSize(1);

@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ProvisionalModels;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.ManifestReader;
+import coop.sahkar.coordinator.operator.AdoptedModels;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.DraftChoice;
 import coop.sahkar.coordinator.state.ModelManifest;
@@ -51,7 +52,6 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.function.Function;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -73,7 +73,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     private final ModelFits fits;
     private final Liveness liveness;
     private final Supplier<List<String>> coordinators;
-    private final Function<String, Optional<String>> adoptedBy;
+    private final AdoptedModels adopted;
     private final LongSupplier unixMillis;
     private final ExecutorService executor = Executors.newVirtualThreadPerTaskExecutor();
 
@@ -81,7 +81,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
      * Creates the service.
      *
      * @param coordinators supplies the addresses of the coordinators
-     * @param adoptedBy returns the proposal that adopted a model id by its hub name or path
+     * @param adopted knows the models that this coordinator has read itself
      * @param unixMillis the clock for publication timestamps
      */
     public ModelsService(
@@ -90,9 +90,9 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             ModelFits fits,
             Liveness liveness,
             Supplier<List<String>> coordinators,
-            Function<String, Optional<String>> adoptedBy,
+            AdoptedModels adopted,
             LongSupplier unixMillis) {
-        this.adoptedBy = adoptedBy;
+        this.adopted = adopted;
         this.log = log;
         this.statusView = statusView;
         this.fits = fits;
@@ -220,13 +220,13 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
 
     /** A model that members have adopted replaces another exactly if their proposal says so. */
     private Naming naming(PublishRequest request, String modelId) {
-        if (request.getDraftOnly() && DraftChoice.isSupported(log.state())) {
+        // A draft model needs no vote, so only the pool's own choice may be added as one.
+        if (request.getDraftOnly() && adopted.hasReadAsDraft(modelId)) {
             return Naming.DRAFT_ONLY;
         }
         PoolState state = log.state();
         Optional<String> proposal =
-                adoptedBy
-                        .apply(modelId)
+                adopted.proposalFor(modelId)
                         .or(() ->
                                 Optional.ofNullable(
                                         state.governance().approvedModels().get(modelId)));
@@ -254,8 +254,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
                             .formatted(state.accounts().nameOf(owner.get())));
         }
         long now = unixMillis.getAsLong();
-        return adoptedBy
-                .apply(modelId)
+        return adopted.proposalFor(modelId)
                 .map(proposal -> Actor.proposal(proposal, now))
                 .orElseGet(() -> new Actor(owner.orElse(Actor.HOST), "", "", now));
     }
